@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/node/metrics"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
@@ -66,6 +67,11 @@ func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...gro
 	place, err := n.admit(ctx, began, "query", name, nil, &n.metrics.Query)
 	if err != nil {
 		return nil, err
+	}
+	if globalindex.IsRead(name, query) {
+		result, err := n.indexes.Answer(ctx, query)
+		n.metrics.Query.Observe(n.leave(&place, began, err), err)
+		return result, err
 	}
 	result, err := n.router.Query(ctx, began, name, query, opts...)
 	n.metrics.Query.Observe(n.leave(&place, began, err), err)

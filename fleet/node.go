@@ -24,6 +24,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/node/certificates"
@@ -87,6 +88,7 @@ type Node struct {
 	contents     *contents.Reader
 	scanner      *scan.Scanner
 	undoer       *undo.Undoer
+	indexes      *indexes.Service
 	drainer      *drain.Drainer
 	events       *events.Log
 	elections    *events.Log           // won by this node

@@ -16,6 +16,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/node/certificates"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/node/machine"
@@ -68,7 +70,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	for _, t := range cfg.Types {
 		n.types[t.TypeName()] = t
 	}
-	own, err := machine.BuildOf(cfg.Types)
+	own, err := machine.BuildOf(append(slices.Clone(cfg.Types), shard.Type))
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +135,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.exec.Background(n.scrubber.Run)
 	n.eraser.Start()
 	n.undoer.Start()
+	n.indexes.Start()
 	close(n.ready)
 	n.exec.Background(n.bootstrap.FollowGossip)
 	n.exec.Background(n.bootstrap.KeepAddresses)
@@ -155,7 +158,8 @@ func (n *Node) openWire(open func(wire.Config) (rpc.Wire, error)) (err error) {
 }
 
 func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
-	types := append(slices.Clone(n.cfg.Types), n.catalog, n.catalog.Recovered())
+	types := append(slices.Clone(n.cfg.Types), shard.Type, n.catalog, n.catalog.Recovered())
+	n.indexes = &indexes.Service{Exec: n.exec, Ready: n.ready, Catalog: n.catalog}
 	var err error
 	n.poster = &poster.Poster{Exec: n.exec, Ready: n.ready, Types: n.types}
 	if n.courier = n.poster.NewCourier(n.cfg.Tracer != nil); parts.Poster != nil {
@@ -170,7 +174,7 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 	n.host, err = parts.Host(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
-		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
+		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, Indexes: n.indexes, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.bootstrap.Guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, OnDirect: n.courier.Direct, Rows: n.rowOptions(parts),
 	})
 	if err != nil {

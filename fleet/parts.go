@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -18,6 +19,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
@@ -47,6 +50,8 @@ func (n *Node) build(hasFolder bool) {
 		Snapshots: &n.host.Snapshots, Directory: &n.host.Directory,
 		Client: n.client, Peers: n.peers, Route: n.router.Table.Get}
 	start, _ := n.bootstrap.Starts.Own()
+	hosted := maps.Clone(n.types)
+	hosted[shard.Type.TypeName()] = shard.Type
 	n.control = control.New(&control.Deps{
 		ID: n.id, Boot: n.boot, Name: n.cfg.Name, Log: n.log, Exec: n.exec,
 		Calls: &n.host.Calls, Lifecycle: &n.host.Lifecycle, Snapshots: &n.host.Snapshots, Directory: &n.host.Directory, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions, EffectRunner: n.host.Effects,
@@ -54,7 +59,7 @@ func (n *Node) build(hasFolder bool) {
 		Peers:  n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Events: n.events, Draw: n.bootstrap.NewID,
 	}, control.Config{
 		Start: start.Number, Limits: n.cfg.limits(), Rate: n.cfg.Backups.Rate, TempDir: n.tempDir(), Courier: n.courier, Follower: n.bootstrap,
-		Types: n.types, Defaults: n.cfg.Defaults,
+		Types: hosted, Defaults: n.cfg.Defaults,
 	})
 	n.reconciler = reconcile.New(reconcile.Config{
 		ID: n.id, Name: n.cfg.Name, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Store: n.store,
@@ -105,7 +110,9 @@ func (n *Node) tie() {
 	n.bootstrap.Wire, n.bootstrap.Client, n.bootstrap.Router = n.wire, n.client, n.router
 	n.bootstrap.Lifecycle, n.bootstrap.Snapshots, n.bootstrap.Directory, n.bootstrap.Versions = &n.host.Lifecycle, &n.host.Snapshots, &n.host.Directory, &n.host.Versions
 	// The host hands its messages to the courier, which posts them through the router.
-	n.poster.Parts = poster.Parts{Calls: &n.host.Calls, Clock: &n.host.Clock, Router: n.router, Control: n.control}
+	n.poster.Parts = poster.Parts{Calls: &n.host.Calls, Clock: &n.host.Clock, Router: n.router, Control: n.control, Indexes: n.indexes}
+	// The host confirms claims through the indexes, whose shards are groups that it hosts.
+	n.indexes.Parts = indexes.Parts{Log: n.log, Rand: n.rand, Router: n.router, Control: n.control, Effects: n.host.Effects, Events: n.events, Types: n.types}
 	// The wire needs its handler when it is created, and most parts need the wire.
 	n.server.Parts = serve.Parts{
 		Deliver: n.host.Messages, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/txfunc"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
@@ -59,6 +60,8 @@ func (t *transaction) Watch(_ context.Context, group string, _ []byte, _ ...Call
 
 func (t *transaction) call(ctx context.Context, op, group string, body []byte, o calloption.Options) ([]byte, error) {
 	switch {
+	case globalindex.IsRead(group, body):
+		return nil, misuse(op, group, "to use a global index in a transaction, pass tx itself, and no Caller that wraps it")
 	case typedef.IsTrial(body):
 		return nil, misuse("transaction", group, "to nest a transaction, pass tx itself to group.Atomically, and no Caller that wraps it")
 	case o.Type == "":
@@ -92,6 +95,15 @@ func (t *transaction) call(ctx context.Context, op, group string, body []byte, o
 	return nil, &CallError{Op: op, Group: group, Attempts: 1, Outcome: outcome, Err: errorid.Attach(refusal, errorid.ID(a.Identity))}
 }
 
+// lookUp makes a read of a global index a part of the transaction. o has the options of the indexed type.
+func (t *transaction) lookUp(ctx context.Context, read *globalindex.Read, o calloption.Options) (globalindex.Result, error) {
+	if read.Verb != globalindex.Lookup {
+		return globalindex.Result{}, misuse("query", globalindex.Reserved, "only Get of a unique index can be a part of a transaction: pass the node or client for other reads")
+	}
+	hits, err := t.attempt.LookUp(ctx, txfunc.Object{Type: o.Type, OnDemand: o.OnDemand}, *read)
+	return globalindex.Result{Hits: hits}, explainAttempt("query", globalindex.Reserved, err)
+}
+
 // A triedRefusal is an error of an operation that callers get inside a CallError.
 type triedRefusal struct {
 	errorid.Carrier
@@ -108,6 +120,9 @@ func misuse(op, group, why string) error {
 
 // explainAttempt turns the errors of a txfunc.Attempt into those of this package.
 func explainAttempt(op, group string, err error) error {
+	if err == txfunc.ErrIndexBehind {
+		return &CallError{Op: op, Group: group, Outcome: NotProposed, Err: fmt.Errorf("%w: %w", err, ErrIndexNotReady)}
+	}
 	switch err := err.(type) {
 	case txfunc.Misuse:
 		return misuse(op, group, string(err))
@@ -137,6 +152,11 @@ func (f functionFleet) Try(ctx context.Context, to txfunc.Object, t typedef.Tria
 		return typedef.TrialAnswer{}, fmt.Errorf("the answer to a call of a transaction cannot be read: %T must pass on its queries unchanged", f.Caller)
 	}
 	return a, nil
+}
+
+func (f functionFleet) LookUp(ctx context.Context, read *globalindex.Read) ([]globalindex.Hit, error) {
+	result, err := readIndex(ctx, f.Caller, read)
+	return result.Hits, err
 }
 
 // explainTrial says what it means that a group takes a trial for an ordinary query, which only a node of an earlier release does.

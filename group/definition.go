@@ -40,7 +40,8 @@ type Definition[S any] struct {
 	former     map[int]*codec.Codec                                                  // of the states that they read
 	sentinels  []error
 	tables     *tables.Schema // nil if there are none
-	closed     atomic.Bool    // a machine reads the fields above
+	global     globalIndexes
+	closed     atomic.Bool // a machine reads the fields above
 
 	hooks     *Hooks      // see the method Hooks
 	hooksRead atomic.Bool // by a node
@@ -99,6 +100,7 @@ func Define[S any](name string, new func() *S) *Definition[S] {
 		name: name, newState: new, version: 1, typed: []CallOption{ofType(name)},
 		operations: map[string]stateOperation[S]{}, actions: map[string]action{}, migrations: map[int]func(io.Reader, byte, *stateReading) (*S, error){},
 	}
+	d.global.options = func() []CallOption { return d.typed }
 	err := checkDefinition(name, ident.MaxNameBytes, new == nil)
 	if err == nil {
 		d.codec, err = newStateCodec[S]()

@@ -59,6 +59,7 @@
 //   - [Table] adds a table to an object. [TableOf.In] returns its [Rows] inside a command or query.
 //   - [Index] finds rows by other fields, and [IndexOf.Unique] rejects duplicates. [MultiIndex] gives a row several keys, such as its tags.
 //   - [Range] selects rows by key, and [Range.Page] returns them a page at a time.
+//   - [GlobalIndex] finds rows in all objects of a type, and [GlobalIndexOf.Unique] rejects duplicates among them. [GlobalStateIndex] does so for states.
 //
 // # Observe changes
 //

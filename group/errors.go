@@ -73,7 +73,7 @@ var (
 	ErrNoMemory = tables.ErrNoMemory
 	// ErrNoSpace means that tables on disk cannot grow, because the volume of a member has less than 2 GiB free, and less than a quarter. Deletes still work.
 	ErrNoSpace = tables.ErrNoSpace
-	// ErrIndexNotReady means that an [Index] is not built yet, or is unique and has met duplicates.
+	// ErrIndexNotReady means that an [Index] or a [GlobalIndex] is not built yet, is unique and has met duplicates, or has a part that is unavailable.
 	ErrIndexNotReady = tables.ErrIndexNotReady
 )
 

@@ -169,11 +169,12 @@ type declaration struct {
 	table      *tables.Table
 	typeName   string
 	mustBeOpen func()
+	global     *globalIndexes
 }
 
 // declare adds a table or stream to a type. It panics if that is not possible, or if invalid is not nil.
 func declare[S any](d *Definition[S], t *tables.Table, invalid error) declaration {
-	own, s := declaration{t, d.name, d.mustBeOpen}, d.tableSchema()
+	own, s := declaration{t, d.name, d.mustBeOpen, &d.global}, d.tableSchema()
 	own.must(invalid)
 	own.must(checkFree(t.Name, s.Table(t.Name) != nil || slices.Contains(s.Dropped, t.Name), len(s.Tables), tables.MaxTables))
 	s.Tables = append(s.Tables, t)

@@ -95,7 +95,7 @@ const mostItems = logentry.BatchBytes / logentry.ItemOverhead
 // evaluate has an object run the first items, and applies their results.
 func (g *Group) evaluate(items []protocol.Item) []rsm.Output {
 	g.live.Object.Forget() // as after a change of the leader, so that the test sees what the encoding does not keep
-	e, err := g.live.Evaluate(g.now.UnixNano(), items[:min(len(items), mostItems)], false)
+	e, err := g.evaluateWithClaims(items[:min(len(items), mostItems)])
 	if err != nil {
 		g.stateMachine = true
 		g.fail("%s: the group cannot become an object: %v", g.last, err)

@@ -9,12 +9,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -35,6 +37,7 @@ type Fleet struct {
 	groups map[string]*Group
 	former []*Group // that were replaced. Their effects still run
 	added  int
+	listed atomic.Pointer[[]*Group] // the values of groups, for a group that holds its own lock
 	now    time.Time
 }
 
@@ -81,7 +84,8 @@ func (f *Fleet) add(name string, typ group.Type) *Group {
 	f.added++
 	g.Caller, g.now, g.used = f, f.now, f.now
 	g.start(ident.GroupID(f.added)<<20, nil) // with room for the next groups of the name
-	g.live.Name, f.groups[name] = name, g
+	g.live.Name, f.groups[name], g.fleet = name, g, f
+	f.listed.Store(new(slices.Collect(maps.Values(f.groups))))
 	return g
 }
 
@@ -166,6 +170,9 @@ func (f *Fleet) Query(ctx context.Context, name string, query []byte, opts ...gr
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if globalindex.IsRead(name, query) {
+		return answerRead(f.all(), query)
+	}
 	o := calloption.Resolve(opts)
 	if g := f.groups[name]; g != nil && g.typ.TypeName() == o.Type && typedef.IsTrial(query) {
 		return g.Query(ctx, name, query, opts...) // it may have ended, and still know a key

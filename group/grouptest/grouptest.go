@@ -47,6 +47,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
@@ -66,8 +67,9 @@ type Group struct {
 
 	mu           sync.Mutex
 	live         *rsm.State
-	stateMachine bool // although its type is an object
-	older        int  // by how many versions its behavior is older than the newest
+	fleet        *Fleet // nil unless it belongs to one
+	stateMachine bool   // although its type is an object
+	older        int    // by how many versions its behavior is older than the newest
 	now, used    time.Time
 	vacant       bool // it waits for its first command, and none has succeeded
 	watchers     map[*watcher]bool
@@ -278,6 +280,9 @@ func (g *Group) send(ctx context.Context, name string, commands [][]byte, open [
 func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
 	if err := refuseNested("query", name); err != nil {
 		return nil, err
+	}
+	if globalindex.IsRead(name, query) {
+		return answerRead([]*Group{g}, query)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

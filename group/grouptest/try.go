@@ -9,7 +9,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // try serves a call of group.Atomically, and asks for its function to run twice. The caller holds the lock.
@@ -22,7 +21,7 @@ func (g *Group) try(name string, t typedef.Trial, o *calloption.Options) ([]byte
 	g.fire()
 	switch absent := g.ended() || g.vacant && g.live.Index == 0; {
 	case !absent:
-		a, cause, err = g.live.Try(trial.Leader{}, g.now.UnixNano(), t)
+		a, cause, err = g.tryWithClaims(t)
 		a.Absent = !g.lives() && o.OnDemand != nil // it has ended, or a hold or a failed command has left it empty, and a read must not create it
 	case o.OnDemand != nil:
 		a, cause, err = rsm.TryNew(g.typ, name, g.now, t, true)

@@ -116,5 +116,6 @@ const (
 	DirectTransactions   Feature = 6 // a transaction does not lock its coordinator. Release 5 did that for two groups, with requests that are declined now
 	KeySlots             Feature = 6 // the key of a client's transaction replaces that of an earlier one, whose call is over
 	TransactionFunctions Feature = 6 // the steps of a transaction can require the answers that a function has seen, and objects can be held for it
+	GlobalIndexes        Feature = 6 // objects keep indexes across objects, and the catalog records them
 	EditContinuity       Feature = 6 // the result of an edit tells whether earlier batches of its import are still there
 )

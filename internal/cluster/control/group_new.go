@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -202,6 +203,9 @@ func (ctl *Groups) complete(r *NewGroup) error {
 
 // defaultsOf returns the configuration of a type's new groups: the node's defaults, with the lease that the type has chosen.
 func defaultsOf(t group.Type, defaults group.Config) group.Config {
+	if t != nil && t.TypeName() == globalindex.ShardType { // the program's limit is for its own commands
+		defaults.MaxCommandBytes = 0
+	}
 	if d := typedef.Of(t); d != nil {
 		defaults.LeaseDrift = cmp.Or(d.Lease(), defaults.LeaseDrift)
 	}

@@ -41,6 +41,6 @@ func (p *Past) hasRows() bool {
 		}
 	}
 	return slices.ContainsFunc(p.Spaces(), func(space string) bool {
-		return !Owns(space) && !p.Lacks(space) && p.Size(space).Rows > 0
+		return Records(space) && !p.Lacks(space) && p.Size(space).Rows > 0
 	})
 }

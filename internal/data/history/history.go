@@ -55,6 +55,12 @@ var recordKey = []byte{1} // its format
 // Owns reports whether a space belongs to the history.
 func Owns(space string) bool { return strings.HasPrefix(space, "\x01") }
 
+// Unrecorded begins the spaces whose changes get no versions, because they are derived from other rows and nobody reads their past.
+const Unrecorded = "\x02"
+
+// Records reports whether the changes of a space get versions.
+func Records(space string) bool { return !Owns(space) && !strings.HasPrefix(space, Unrecorded) }
+
 // Grows reports whether a space has the changes of the history.
 func Grows(space string) bool { return Owns(space) && space != recordSpace }
 

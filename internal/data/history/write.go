@@ -71,7 +71,7 @@ func (w *Writer) Overwritten(all []Version, from int, at int64, skips func(space
 	var spaces, gaps []string
 	for c := range w.journal.Changes(from) {
 		switch {
-		case Owns(c.Space):
+		case !Records(c.Space):
 		case c.Dropped || skips != nil && skips(c.Space):
 			if !slices.Contains(gaps, c.Space) {
 				gaps = append(gaps, c.Space)

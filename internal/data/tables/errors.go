@@ -47,3 +47,6 @@ func LacksTable(table string) error {
 func LacksField(table, field string) error {
 	return mismatch(table, fieldMark(field), fmt.Sprintf("the rows of this build have no field %q: finish the deploy", field))
 }
+
+// Lacks returns the error of an operation that needs a build with a mark of a table.
+func Lacks(table, mark, detail string) error { return mismatch(table, mark, detail) }

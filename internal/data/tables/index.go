@@ -98,7 +98,7 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 	if slices.EqualFunc(old, now, bytes.Equal) {
 		return nil
 	}
-	if err := now.check(key); err != nil {
+	if err := now.Check(key); err != nil {
 		return fmt.Errorf("table %q, index %q: %w", t.Name, s.Name, err)
 	}
 	for _, indexed := range now {
@@ -173,7 +173,7 @@ func (t *Table) buildStep(s *storedIndex, from rows.Reader, into rows.Store) err
 			return nil
 		}
 		keys, err := t.keysAt(row.key, row.value)
-		if refused := keys.indexed(i).check(row.key); err == nil && refused != nil { // no fault of the operation that needs the index, so it is a refusal
+		if refused := keys.indexed(i).Check(row.key); err == nil && refused != nil { // no fault of the operation that needs the index, so it is a refusal
 			err = fmt.Errorf("table %q: %w: %w", t.Name, refused, ErrIndexNotReady)
 		}
 		if err != nil {

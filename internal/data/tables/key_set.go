@@ -21,8 +21,8 @@ func (s KeySet) Has(key []byte) bool {
 	return found
 }
 
-// check returns an error if the row with a key cannot have these entries.
-func (s KeySet) check(rowKey []byte) error {
+// Check returns an error if the row with a key cannot have these entries.
+func (s KeySet) Check(rowKey []byte) error {
 	size := 0
 	for _, key := range s {
 		if len(key) > MaxKeyBytes {

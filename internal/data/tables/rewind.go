@@ -143,15 +143,14 @@ func (tx *Tx) putBack(t *Table, key, row []byte) error {
 	if err := tx.reindex(t, r, key, was, is); err != nil {
 		return err
 	}
-	tx.set(t.Name, key, row)
-	return tx.feed(t, r, present, row)
+	return tx.replace(t, r, key, present, row)
 }
 
 // oldKeys returns the keys that this build gives an old row, or why the row cannot be put back.
 func (t *Table) oldKeys(key, row []byte) (*Keys, error) {
 	keys, err := t.keysAt(key, row)
 	for _, indexed := range keys.Indexed {
-		err = errors.Join(err, indexed.check(key))
+		err = errors.Join(err, indexed.Check(key))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("table %q, old row %s: %w", t.Name, ShowKey(t.KeyShape, key), err)

@@ -37,13 +37,25 @@ type Effects interface {
 	CancelEffect(action, key string)
 }
 
+// An Observer hears of each change of a table's rows, and may add changes of its own to the journal. Its error undoes the change.
+type Observer interface{ Changed(Change) error }
+
+// A Change is that of one row. A row that does not exist is empty.
+type Change struct {
+	Table         string
+	Key, Old, New []byte
+	Rewinds       bool // an old row is put back, which should not fail
+}
+
 // A Leader is what changes need.
 type Leader struct {
 	Journal *rows.Journal
 	Members Members
 	Effects Effects
-	Group   string
-	Now     int64 // ns since 1970
+	// Observer may be nil.
+	Observer Observer
+	Group    string
+	Now      int64 // ns since 1970
 	// Incarnation differs after the group has ended, or was restored or recovered.
 	Incarnation uint64
 	// Refused is the last error that was not the fault of a command's arguments. The command may pass on only its text.

@@ -62,8 +62,7 @@ func (tx *Tx) Put(t *Table, key []byte, insert bool, encode Encoder) error {
 		if err := tx.reindex(t, r, key, &was, &is); err != nil {
 			return err
 		}
-		tx.set(t.Name, key, row)
-		return tx.feed(t, r, old, row)
+		return tx.replace(t, r, key, old, row)
 	})
 }
 
@@ -93,9 +92,19 @@ func (tx *Tx) remove(t *Table, key, old []byte, was *Keys) error {
 		if err := tx.reindex(t, r, key, was, nil); err != nil {
 			return err
 		}
-		tx.set(t.Name, key, nil)
-		return tx.feed(t, r, old, nil)
+		return tx.replace(t, r, key, old, nil)
 	})
+}
+
+// replace changes a row whose index entries are up to date, and tells those who follow the table.
+func (tx *Tx) replace(t *Table, r *record, key, old, row []byte) error {
+	tx.set(t.Name, key, row)
+	if o := tx.leader.Observer; o != nil {
+		if err := o.Changed(Change{Table: t.Name, Key: key, Old: old, New: row, Rewinds: tx.rewinds}); err != nil {
+			return err
+		}
+	}
+	return tx.feed(t, r, old, row)
 }
 
 // carried returns the fields of a stored row that stay when it is replaced. Those that this build drops stay until the builds of all members drop

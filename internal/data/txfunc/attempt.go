@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
@@ -25,6 +26,7 @@ type Attempt struct {
 	calls    int           // also those that have left no step
 	objects  map[string]*object
 	holds    map[string]hold
+	misses   []globalindex.Read // see lookups.go
 	conflict *Conflict
 	doomed   error // see Doom and Nest
 	twice    bool  // see typedef.TrialAnswer.Twice
@@ -66,6 +68,13 @@ func (a *Attempt) Call(ctx context.Context, to Object, query bool, body []byte) 
 		return typedef.TrialAnswer{}, &GaveUp{Object: to.Name, Err: err}
 	}
 	defer a.mu.Unlock()
+	if err := a.probeMisses(ctx, to); err != nil {
+		return typedef.TrialAnswer{}, err
+	}
+	return a.call(ctx, to, query, body)
+}
+
+func (a *Attempt) call(ctx context.Context, to Object, query bool, body []byte) (typedef.TrialAnswer, error) {
 	o, err := a.open(ctx, to)
 	if err != nil {
 		return typedef.TrialAnswer{}, err

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
@@ -32,6 +33,9 @@ func (a *Attempt) commit(value []byte) error {
 			steps = append(steps, typedef.Step{Group: name, Type: a.objects[name].Type, Query: true, Role: typedef.Absent})
 		}
 	}
+	if len(a.misses) > 0 {
+		steps = append(steps, typedef.Step{Group: globalindex.Reserved, Query: true, Role: typedef.Absent, Value: globalindex.MissesFormat.Append(nil, a.misses)})
+	}
 	a.release(func(name string) bool { return !locked[name] })
 	_, err := a.function.Fleet.Transact(a.ctx, steps)
 	if err == nil {
@@ -52,7 +56,7 @@ const maxPasses = 3
 // check returns nil if there was a moment at which all calls would have given their answers. It takes no locks.
 //
 // An object's record covers the time from its last answer until now. So if all records are still valid, that moment is the beginning of the pass.
-// The first object of a pass needs no record, because to give the same answers at that moment is enough. Absent objects have none, and go first.
+// The first object of a pass needs no record, because to give the same answers at that moment is enough. Misses and absent objects have none, and go first.
 func (a *Attempt) check() error {
 	var absent, present []*object
 	for _, name := range slices.Sorted(maps.Keys(a.objects)) {
@@ -63,6 +67,9 @@ func (a *Attempt) check() error {
 		}
 	}
 	for pass := 1; ; pass++ {
+		if err := a.checkMisses(); err != nil {
+			return err
+		}
 		changed, err := a.checkInOrder(slices.Concat(absent, present))
 		switch {
 		case err != nil:
@@ -89,7 +96,7 @@ func (a *Attempt) checkInOrder(objects []*object) (changed *object, err error) {
 		case missing != wasMissing, answer.Status == typedef.Conflicted, !missing && answer.Absent != o.absent:
 			return nil, &Conflict{o.Name}
 		case answer.Status == typedef.Renewed:
-			if o.ticket = answer.Ticket; i > 0 {
+			if o.ticket = answer.Ticket; i > 0 || len(a.misses) > 0 {
 				changed = o
 			}
 		}

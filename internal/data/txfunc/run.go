@@ -11,6 +11,7 @@ import (
 	"maps"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
@@ -27,6 +28,8 @@ type Object struct {
 type Fleet interface {
 	// Try sends a trial. If there is no such group, the answer is Missing, and the error is the one for the function.
 	Try(context.Context, Object, typedef.Trial) (typedef.TrialAnswer, error)
+	// LookUp makes a globalindex.Lookup outside of the transaction.
+	LookUp(context.Context, *globalindex.Read) ([]globalindex.Hit, error)
 	// Transact commits steps, or takes or releases holds. The error is a *Conflict if the function must run again. That of a commit can be a *Gone.
 	Transact(context.Context, typedef.Steps) (results [][]byte, err error)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/node/poster"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
@@ -102,6 +103,9 @@ func optionsOf(q *callstream.Request) group.CallOption {
 // accept checks a request, and completes its options from this node's definition of the type.
 func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi.Rights) *callstream.Failure {
 	o := &q.Options
+	if q.Verb == callstream.Query && globalindex.IsRead(q.Name, q.Body) {
+		return acceptRead(q, rights)
+	}
 	switch err := rights.AllowName(q.Name); {
 	case err != nil:
 		return forbidden(err)
@@ -158,8 +162,13 @@ func (n *Node) acceptTransaction(q *callstream.Request, rights httpapi.Rights) *
 		return refusal
 	}
 	q.Options.Holds = len(steps) > 0 && steps[0].Role.ManagesHolds()
-	for _, step := range steps {
-		if refusal := n.acceptStep(step, rights); refusal != nil {
+	for i, step := range steps {
+		if step.Role == typedef.Absent && step.Group == globalindex.Reserved {
+			if refusal := acceptMisses(&steps[i], rights); refusal != nil {
+				return refusal
+			}
+			q.Body = typedef.StepsFormat.Append(nil, steps)
+		} else if refusal := n.acceptStep(step, rights); refusal != nil {
 			refusal.Group = quote.Short(step.Group, catalog.MaxName)
 			return refusal
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
@@ -25,6 +26,7 @@ func BuildOf(types []group.Type) (*appversion.Build, error) {
 			if s := d.Tables(); s != nil {
 				one.Fields = append(one.Fields, s.Marks()...)
 			}
+			one.Fields = append(one.Fields, globalindex.Marks(globalindex.Of(d))...)
 			if p, declared := d.History(); declared {
 				one.Fields = append(one.Fields, appversion.HistoryMark(p.Keep, p.Limit))
 			}

@@ -16,6 +16,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -45,6 +47,7 @@ type Parts struct {
 	Clock   *engine.Clock
 	Router  *router.Router
 	Control *control.Control
+	Indexes *indexes.Service
 }
 
 // WithTimeout implements coordinator.Poster.
@@ -122,6 +125,11 @@ func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...p
 		take(i, r.Value, r.Err)
 	}
 	return answers
+}
+
+// ReadIndex implements coordinator.IndexPoster.
+func (p *Poster) ReadIndex(ctx context.Context, r *globalindex.Read) (globalindex.Result, error) {
+	return p.Indexes.Read(ctx, r)
 }
 
 // Within returns a poster that limits the time for the beginning of a transaction.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
@@ -51,6 +52,9 @@ func manageHolds(ctx context.Context, p Poster, steps typedef.Steps) (typedef.Ou
 // confirmAbsent checks that a group does not exist. It cannot be locked, so this comes after all other groups are. The transaction takes effect
 // at that moment.
 func (c *coordination) confirmAbsent(ctx context.Context, p *part) error {
+	if p.name == globalindex.Reserved {
+		return c.confirmMisses(ctx, p)
+	}
 	_, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type}, protocol.Request{
 		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Brief: true, Body: typedef.StepsFormat.Append(nil, p.steps),
 	})
@@ -61,6 +65,33 @@ func (c *coordination) confirmAbsent(ctx context.Context, p *part) error {
 		p.vote = voteLocked
 	default:
 		return err
+	}
+	return nil
+}
+
+// An IndexPoster is a Poster that can read global indexes.
+type IndexPoster interface {
+	ReadIndex(context.Context, *globalindex.Read) (globalindex.Result, error)
+}
+
+// missTime limits confirmMisses. It may wait for the lock of a transaction that is waiting for this one in the same way.
+const missTime = 2 * time.Second
+
+// confirmMisses is confirmAbsent for the keys that a function has not found in unique indexes. If it cannot tell, the function runs again.
+func (c *coordination) confirmMisses(ctx context.Context, p *part) error {
+	indexes, reads := c.poster.(IndexPoster)
+	misses, err := globalindex.MissesFormat.Decode(p.steps[0].Value)
+	if !reads || err != nil {
+		return protocol.ErrBadRequest
+	}
+	ctx, cancel := c.poster.WithTimeout(ctx, missTime/2+missTime/2*time.Duration(c.lock.ID[1])/256) // so that one of two goes on
+	defer cancel()
+	p.vote = voteLocked
+	for i := range misses {
+		if found, err := indexes.ReadIndex(ctx, &misses[i]); err != nil || found.NotReady != "" || len(found.Hits) > 0 {
+			p.vote, p.outcome = voteFailed, transaction.Conflict(0)
+			break
+		}
 	}
 	return nil
 }

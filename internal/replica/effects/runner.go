@@ -111,3 +111,20 @@ func (r *Runner) tables(f func(*Table, Group)) {
 		f(t, active[t])
 	}
 }
+
+// EachPending calls f for the pending effects of an action, in the groups that are led here.
+func (r *Runner) EachPending(action string, f func(Names, *timers.Effect)) {
+	r.tables(func(t *Table, g Group) {
+		t.mu.Lock()
+		var found []*timers.Effect
+		for _, run := range t.runs {
+			if e := run.effect; e.Action == action && t.pending.Get(e.Number) != nil {
+				found = append(found, e)
+			}
+		}
+		t.mu.Unlock()
+		for _, e := range found {
+			f(g.Names(), e)
+		}
+	})
+}

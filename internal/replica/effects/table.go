@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
@@ -191,7 +192,7 @@ func (t *Table) succeed(g Group, r *run) bool {
 		return false
 	}
 	for backoff := firstBackoff; ; {
-		for pause := firstBackoff; g.Paused(); pause = min(2*pause, longestPause) {
+		for pause := firstBackoff; e.Action != globalindex.Reserved && g.Paused(); pause = min(2*pause, longestPause) {
 			if t.setState(g, r, Paused); scheduler.Sleep(r.ctx, c.Exec, pause) != nil {
 				return false
 			}

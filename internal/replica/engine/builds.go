@@ -30,6 +30,8 @@ func (m *member) check(k *applier.Kind, it *protocol.Item) error {
 		}
 		if r.Edits() {
 			return protocol.ErrEditOfMachine
+		} else if r.Kind == protocol.RequestIndex {
+			return fmt.Errorf("%w: group %q is still a state machine, so it cannot be indexed: see fleetctl doctor", group.ErrInvalidArgument, m.spec.Name)
 		} else if r.Kind == protocol.RequestHistory {
 			return fmt.Errorf("group %q is still a state machine: see fleetctl doctor: %w", m.spec.Name, group.ErrNoHistory)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
@@ -29,12 +30,15 @@ import (
 
 // evaluation stands for one that the apply worker was asked for. It is the trial.Observer that times its items.
 type evaluation struct {
-	member *member
-	items  []protocol.Item
-	timed  []inflight.Evaluated // by item
-	intact int                  // so many of the first items are still in their places in the queue, see directCoordinator.Expire
-	at     int64                // see lap
-	locks  bool                 // one of its items may lock the object
+	member   *member
+	items    []protocol.Item
+	timed    []inflight.Evaluated // by item
+	intact   int                  // so many of the first items are still in their places in the queue, see directCoordinator.Expire
+	at       int64                // see lap
+	now      int64                // of the entry
+	rules    uint8
+	verdicts *globalindex.Verdicts // nil until a claim was refused, see claims.go
+	locks    bool                  // one of its items may lock the object
 }
 
 func newEvaluation(m *member, items int) *evaluation {
@@ -95,23 +99,32 @@ func (q *proposalQueue) evaluate(m *member) bool {
 		return true
 	}
 	n, _ = fitting(q.waiting[:n])
-	e, now, rules := newEvaluation(m, n), m.stamp(), m.nextRules()
+	e := newEvaluation(m, n)
+	e.now, e.rules = m.stamp(), m.nextRules()
 	for i := range e.items {
 		e.items[i], e.locks = q.waiting[i].item, e.locks || q.waiting[i].wantsLock()
 	}
 	q.evaluation = e
-	m.applier.Do(func(w *applier.Worker) {
-		m.builds().GuardShape(w.State())
-		leader := m.asLeader(w.State(), rules)
-		leader.Observer = e
-		done, err := w.Evaluate(leader, now, e.items)
-		offers := m.advisor().OffersFor(w.State(), e.items, done, err)
-		if err == nil && done.RewindFailure != nil {
-			e.passRewindOn(done.RewindFailure)
-		}
-		m.loop.call(func() { q.evaluated(m, e, done, offers, err) })
-	})
+	m.applier.Do(e.run)
 	return true
+}
+
+// run evaluates the items on the apply worker.
+func (e *evaluation) run(w *applier.Worker) {
+	m := e.member
+	m.builds().GuardShape(w.State())
+	leader := m.asLeader(w.State(), e.rules)
+	leader.Observer, leader.Verdicts = e, e.verdicts
+	done, err := w.Evaluate(leader, e.now, e.items)
+	offers := m.advisor().OffersFor(w.State(), e.items, done, err)
+	if err == nil && done.RewindFailure != nil {
+		e.passRewindOn(done.RewindFailure)
+	}
+	if err == nil && offers == nil && done.Claims != nil && m.host.config.Indexes != nil && !e.postpones(done) {
+		e.confirm(done, leader.Cut)
+		return
+	}
+	m.loop.call(func() { m.queue.evaluated(m, e, done, offers, err) })
 }
 
 // evaluated proposes the results of an evaluation.
@@ -141,7 +154,7 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *trial.Evaluati
 		m.host.troubles.Set(&m.spec, trouble.NotAnObject, err.Error())
 		return
 	}
-	if m.fenced != 0 || done.Entry == nil {
+	if m.fenced != 0 || done.Entry == nil || q.postpone(e, done) {
 		return
 	}
 	if len(done.Entry) > reserve.MaxDrawn && m.host.wal.Full() && !m.mayRelease(&e.items[0], len(done.Entry)) { // a small command that frees space may still change much

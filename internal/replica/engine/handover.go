@@ -47,14 +47,25 @@ func (e *evaluation) passRewindOn(failure error) {
 // passOn drops an evaluation, and refuses those of its proposals that another leader may serve. The others are evaluated again.
 func (q *proposalQueue) passOn(m *member, offers map[int]*handover.Offer) {
 	m.handOver(offers[slices.Min(slices.Collect(maps.Keys(offers)))])
+	q.refuseSome(func(i int) error {
+		if offers[i] == nil {
+			return nil
+		}
+		return errHandingOver(m.spec.Name)
+	})
+}
+
+// refuseSome refuses the waiting proposals for whose positions there is an error.
+func (q *proposalQueue) refuseSome(errorAt func(i int) error) {
 	kept := q.waiting[:0]
 	for i, p := range q.waiting {
-		if offers[i] == nil {
+		err := errorAt(i)
+		if err == nil {
 			kept = append(kept, p)
 			continue
 		}
 		q.waitingBytes -= len(p.item.Body) + logentry.ItemOverhead
-		p.done(nil, errHandingOver(m.spec.Name))
+		p.done(nil, err)
 	}
 	clear(q.waiting[len(kept):])
 	q.waiting = kept

@@ -104,6 +104,8 @@ type HostConfig struct {
 	Builds func() *appversion.Fleet
 	// History returns what the fleet says about the history of a type, or nil. It may be nil, and must not lock.
 	History func(typeName string) *history.Policy
+	// Indexes connects objects with their global indexes. It may be nil.
+	Indexes Indexes
 	// CarriedHistory is trial.Leader.CarriedBytes. Only tests set it.
 	CarriedHistory int
 	// SaveOnClose is how long Close may take snapshots, see save_applied.go. 0 or less: it takes none.
@@ -210,6 +212,9 @@ func NewHost(c HostConfig) (*Host, error) {
 		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.Effects, Caller: c.Caller, Watched: quota.New(watch.MaxBytes),
 		Rules: c.Rules, FleetRules: h.Versions.fleetRules, SavesAtClose: h.loader.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor, Propose: h.Calls.proposeItem,
+	}
+	if c.Indexes != nil {
+		h.appliers.SendEntries = c.Indexes.SendEntries
 	}
 	for i := range c.Loops {
 		h.loops = append(h.loops, newLoop(h, i))

@@ -56,6 +56,10 @@ func (m *member) asLeader(s *rsm.State, rules uint8) trial.Leader {
 	if policyOf := m.host.config.History; policyOf != nil {
 		l.History = policyOf(m.spec.Type)
 	}
+	if x := m.host.config.Indexes; x != nil {
+		l.Indexes = x.Policy(m.spec.Type, m.spec.Group)
+		l.IndexesUnknown = l.Indexes == nil
+	}
 	return l
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -22,7 +23,6 @@ import (
 // A trialRun is one typedef.Trial on its way to the apply worker.
 type trialRun struct {
 	calls *Calls
-	group ident.GroupID
 	query []byte
 	trial typedef.Trial
 	left  func() error
@@ -31,6 +31,8 @@ type trialRun struct {
 
 	received int64 // see scheduler.Elapsed
 	used     tables.Usage
+	claims   *globalindex.Claims // of its last run
+	verdicts *globalindex.Verdicts
 }
 
 // Try serves a query that is a typedef.Trial through this node's member, which must lead. done is called exactly once, from any goroutine, and must
@@ -41,7 +43,7 @@ func (h *Calls) Try(g ident.GroupID, query []byte, left func() error, trace func
 		done(nil, protocol.ErrBadRequest)
 		return
 	}
-	r := &trialRun{calls: h, group: g, query: query, trial: t, left: left, trace: trace, done: done, received: scheduler.Elapsed(h.exec)}
+	r := &trialRun{calls: h, query: query, trial: t, left: left, trace: trace, done: done, received: scheduler.Elapsed(h.exec)}
 	// The commit or a check validates what a call has read, so it needs no quorum. It only waits for a prepared transaction, which would make it conflict.
 	m, err := h.leading(g)
 	if err != nil || t.Mode != typedef.Try || m.applier.Leadership.Leading() == 0 {
@@ -72,20 +74,28 @@ func (r *trialRun) granted(grant ReadGrant, err error) {
 		if r.trial.Mode != typedef.Try && r.calls.Expired(grant) {
 			answer, err = nil, ErrLeaseOver
 		}
-		if err == nil && m.applier.HasQueryHook() {
-			r.calls.exec.Go(func() { // as after other queries, the hook does not keep the object from applying entries
-				m.applier.Queries.Tried(&r.trial, answer)
-				r.done(answer, nil)
-			})
-			return
+		if err == nil && r.claims != nil && m.host.config.Indexes != nil {
+			r.checkClaims(grant, answer)
+		} else {
+			r.answer(m, answer, err)
 		}
-		r.done(answer, handOverFor(err))
 	}, func() {
 		err := m.applier.Ended()
 		if errors.Is(err, applier.ErrUnloaded) {
 			err = &NotLeaderError{Group: m.spec.Name} // the next attempt loads it
 		}
 		r.done(nil, err)
+	})
+}
+
+func (r *trialRun) answer(m *member, answer []byte, err error) {
+	if err != nil || !m.applier.HasQueryHook() {
+		r.done(answer, handOverFor(err))
+		return
+	}
+	r.calls.exec.Go(func() { // as after other queries, the hook does not keep the object from applying entries
+		m.applier.Queries.Tried(&r.trial, answer)
+		r.done(answer, nil)
 	})
 }
 
@@ -99,7 +109,7 @@ func (r *trialRun) run(m *member, w *applier.Worker) ([]byte, error) {
 	m.builds().GuardShape(w.State())
 	rules := max(m.host.Versions.fleetRules(), feature.TransactionFunctions.Since()) // the caller's node knows that the fleet has reached it
 	leader := m.asLeader(w.State(), rules)
-	leader.Used = &r.used
+	leader.Used, leader.Claims, leader.Verdicts = &r.used, &r.claims, r.verdicts
 	a, err := w.Try(leader, r.calls.clock.Now().UnixNano(), r.trial)
 	if err != nil {
 		return nil, err

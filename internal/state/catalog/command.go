@@ -65,6 +65,7 @@ var commandTypes = [...]reflect.Type{
 	31: reflect.TypeFor[*PassTime](),
 	32: reflect.TypeFor[*BeginRewind](),
 	33: reflect.TypeFor[*AdvanceRewind](),
+	34: reflect.TypeFor[*SwapSetting](),
 }
 
 // Encode returns the bytes to propose. It refuses a command beyond the limits with

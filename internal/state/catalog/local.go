@@ -27,6 +27,7 @@ type Local struct {
 	machine  atomic.Pointer[Machine]
 	followed atomic.Uint64
 	next     atomic.Pointer[Machine] // a complete copy of a catalog that this node does not follow yet
+	indexes  atomic.Pointer[indexView]
 	// Changes is raised when the copy changes, or when the node gets one.
 	Changes scheduler.Signal
 }
@@ -120,6 +121,7 @@ func (m *localMachine) changed() {
 		return
 	}
 	m.publish.Do(func() { m.local.publish(m.machine) })
+	m.local.viewIndexes()
 	m.local.Changes.Raise()
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
@@ -37,7 +38,7 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 		return nil, err
 	}
 	e := s.newEvaluator(l, now, items, allRuns)
-	e.Open(data)
+	e.open(data)
 	defer e.close()
 	s.attempts().Watch(&e.Draft)
 	defer s.attempts().Watched(&e.Draft)
@@ -60,6 +61,7 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 		return nil, err
 	}
 	done := e.Evaluation
+	done.Claims = e.indexes.Claims()
 	if len(items) == 0 || !e.Empty() {
 		done.Entry = e.Encode()
 	}
@@ -71,7 +73,7 @@ type evaluator struct {
 	trial.Draft
 	features
 	state  *State
-	stages [5]stage.Stage // in the order in which they are called
+	stages [6]stage.Stage // in the order in which they are called
 	claims session.Claims
 
 	// These are reused for each request, since the servers get pointers to them.
@@ -80,6 +82,12 @@ type evaluator struct {
 }
 
 var evaluators = sync.Pool{New: func() any { return new(evaluator) }}
+
+// open begins with an encoded state.
+func (e *evaluator) open(data []byte) {
+	e.Open(data)
+	e.indexes.Open()
+}
 
 // close takes everything back, and lets the next evaluation of any object use the memory.
 func (e *evaluator) close() {
@@ -106,11 +114,12 @@ func (s *State) newEvaluator(l trial.Leader, now int64, items []protocol.Item, a
 		e.transactions.Rehearsal = &s.openNotes().rehearsal
 	}
 	e.backups = backupcut.Stage{Cut: s.Cut, Newest: l.Cut, Entry: d}
+	e.indexes = indexing.Stage{Draft: d, Backup: &e.backups}
 	e.timeline = timeline.Stage{Draft: d, Backup: &e.backups}
 	e.tables = upkeep.Stage{Draft: d, Backup: &e.backups}
 	e.timers = schedule.Stage{Draft: d, Unreadable: &s.unreadable}
 	e.pending = schedule.Server{Timers: &s.Timers, Effects: &s.Effects, Draft: d}
-	e.stages = [...]stage.Stage{&e.transactions, &e.backups, &e.timeline, &e.tables, &e.timers}
+	e.stages = [...]stage.Stage{&e.transactions, &e.backups, &e.indexes, &e.timeline, &e.tables, &e.timers}
 	return e
 }
 

@@ -3,6 +3,7 @@ package rsm
 import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
@@ -63,6 +64,7 @@ func (s *State) linger() (last *State) {
 		last = &State{Identity: s.Identity, Index: s.begun, Time: s.Time, Rules: s.Rules, Behavior: s.Behavior, machine: s.machine, Object: s.Object, Build: s.Build}
 	}
 	s.BecomeDormant(&s.Ledger)
+	s.Ledger.Put(ledger.CopyKey, nil)
 	s.forgetLife(s.Object.Successor())
 	return last
 }

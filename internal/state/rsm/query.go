@@ -4,9 +4,11 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/timeline"
 )
@@ -18,6 +20,9 @@ func (s *State) Query(query []byte, rules int) ([]byte, error) {
 
 // QueryMetered is Query, and adds the rows that the query reads to used, unless that is nil.
 func (s *State) QueryMetered(query []byte, rules int, used *tables.Usage) ([]byte, error) {
+	if inquiry, is := globalindex.CutInquiry(query); is && s.Build.Definition() != nil {
+		return indexing.Answer(new(s.parts()), inquiry)
+	}
 	meta := s.Meta(max(s.Index, s.begun))
 	meta.Rules = rules
 	if query, at := typedef.CutAsOf(query); at != 0 {
@@ -27,6 +32,11 @@ func (s *State) QueryMetered(query []byte, rules int, used *tables.Usage) ([]byt
 		return s.queryObject(meta, query, used)
 	}
 	return s.machine.Ask(meta, query)
+}
+
+// IndexedRows computes the entries that the object should have in a global index, see indexing.Places.
+func (s *State) IndexedRows(x globalindex.Shape, from []byte) (hits []globalindex.Hit, next []byte, err error) {
+	return indexing.Places(new(s.parts()), x, from)
 }
 
 // Past returns what reads the object as it was at earlier times. It is valid until the state changes.

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
@@ -22,6 +23,7 @@ import (
 type features struct {
 	transactions transaction.Stage
 	backups      backupcut.Stage
+	indexes      indexing.Stage
 	timeline     timeline.Stage
 	tables       upkeep.Stage
 	timers       schedule.Stage
@@ -45,6 +47,8 @@ func (f *features) serverOf(r *protocol.Request) stage.Server {
 		return &f.pending
 	case protocol.RequestSkipItem:
 		return &f.tables
+	case protocol.RequestIndex:
+		return &f.indexes
 	case protocol.RequestHistory:
 		return &f.timeline
 	case protocol.RequestWake, protocol.ChoreReported:

@@ -1,6 +1,7 @@
 package rsm
 
 import (
+	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
@@ -56,6 +57,9 @@ func (s *State) NextDue() int64 {
 // UpkeepDue is NextDue without the timers. It goes by the group's time, and depends on the build.
 func (s *State) UpkeepDue() int64 {
 	due := s.Past().Due()
+	if s.Object.Store() != nil && s.InFleet && indexing.Due(new(s.parts())) {
+		due = Earliest(due, max(s.Time, 1))
+	}
 	if s.keepsUp() {
 		due = Earliest(due, s.Build.Schema().Due(s.Object.Store(), s.Time, s.hasEffect))
 	}

@@ -40,11 +40,15 @@ func (s *State) Try(l trial.Leader, now int64, t typedef.Trial) (a typedef.Trial
 		return a, nil, fmt.Errorf("%w: group %q cannot become an object: %v", group.ErrInvalidArgument, s.Name, err)
 	}
 	e := s.newEvaluator(l, now, nil, false)
-	e.Open(data)
+	e.IsTrial = true
+	e.open(data)
 	defer e.close()
 	defer e.MakesNoEntry()
 	e.raiseRules(nil)
 	a, cause = s.openNotes().attempts.Try(&e.Draft, t)
+	if l.Claims != nil {
+		*l.Claims = e.indexes.Claims()
+	}
 	if l.Used != nil {
 		*l.Used = e.TakeUsage()
 	}

@@ -129,3 +129,6 @@ func (t *Effects) Remove(e *Effect) {
 	delete(t.byNumber, e.Number)
 	t.bytes -= e.size()
 }
+
+// HasRoom reports whether one more effect with a tiny argument fits.
+func (t *Effects) HasRoom() bool { return t.Len() < maxEffects && t.bytes < maxEffectBytes-1<<10 }

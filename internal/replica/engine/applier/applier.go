@@ -40,6 +40,9 @@ import (
 
 // Node has what the appliers of a node share. Its exported fields do not change once it is used.
 type Node struct {
+	// SendEntries runs the effect of global indexes, whatever the build. It may be nil.
+	SendEntries func(ctx context.Context, of effects.Names, arg []byte) error
+
 	Exec    scheduler.Exec
 	Manual  bool                        // no goroutines are started
 	Ctx     context.Context             // ends when the node closes

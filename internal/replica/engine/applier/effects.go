@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
@@ -43,7 +44,7 @@ func (ld *actor) Paused() bool {
 }
 
 func (ld *actor) Check(e *timers.Effect) error {
-	if k := ld.a.kind.Load(); k != nil && k.Definition != nil {
+	if k := ld.a.kind.Load(); k != nil && k.Definition != nil && e.Action != globalindex.Reserved {
 		return k.Definition.CheckEffect(e.Action, e.Arg)
 	}
 	return nil
@@ -57,6 +58,9 @@ func (ld *actor) Timeout(action string) time.Duration {
 }
 
 func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
+	if send := ld.a.node.SendEntries; e.Action == globalindex.Reserved && send != nil {
+		return send(ctx, ld.Names(), e.Arg)
+	}
 	if k := ld.a.kind.Load(); k != nil {
 		if err := upkeep.CheckOrder(k.Definition, e, ld.effects.HasBefore); err != nil {
 			return effects.OutOfTurn(err.Error())

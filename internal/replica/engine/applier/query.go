@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
@@ -54,7 +55,7 @@ func (qs *Queries) Query(ctx context.Context, q []byte) ([]byte, error) {
 		return nil, err
 	}
 	result, answered, err := qs.queryInTurn(ctx, q)
-	if h := qs.a.hooks; answered && h != nil && h.OnQuery != nil && !history.IsInterim(err) {
+	if h := qs.a.hooks; answered && h != nil && h.OnQuery != nil && !history.IsInterim(err) && !globalindex.IsInquiry(q) {
 		q, _ := typedef.CutAsOf(q)
 		qs.a.node.Calls.Run(qs.a.spec.Group, qs.a.spec.Name, &qs.slowQueries, func(slot *watchdog.Slot) {
 			slot.Set(watchdog.Hook, []byte("OnQuery"), 0)
@@ -81,7 +82,7 @@ func (qs *Queries) queryMachine(ctx context.Context, q []byte) (result []byte, a
 		return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, qs.a.state.SealedError())
 	}
 	if err := qs.a.state.Gone(qs.a.ReadableRules()); err != nil {
-		if _, at := typedef.CutAsOf(q); at == 0 {
+		if _, at := typedef.CutAsOf(q); at == 0 && !globalindex.IsInquiry(q) {
 			return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
@@ -59,9 +60,14 @@ type record struct {
 }
 
 // version has the parts of a Meta that decide what an operation does.
-type version struct{ rules, behavior int }
+type version struct {
+	rules, behavior int
+	indexes         string // the policy that the object follows
+}
 
-func versionOf(d *trial.Draft) version { return version{d.Meta.Rules, d.Meta.Behavior} }
+func versionOf(d *trial.Draft) version {
+	return version{d.Meta.Rules, d.Meta.Behavior, string(d.State.Ledger.Get(ledger.IndexesKey))}
+}
 
 // digest identifies calls together with their answers, and continues that of earlier calls. A record serves only the caller who presents both.
 func digest(earlier protocol.ID, steps typedef.Steps) protocol.ID {

@@ -89,6 +89,7 @@ func (rs *Records) Repeat(d *trial.Draft, steps typedef.Steps, held bool) (resul
 		overtaken = r.isOvertaken(d)                       // before its own calls run
 		r.expires = min(r.expires, d.Now+int64(checkTime)) // not at once, since this evaluation may be repeated
 	}
+	d.Sibling = nil
 	results, err = runAgain(d, steps)
 	if at = len(results); at == len(steps) {
 		return results, 0, nil
@@ -96,6 +97,8 @@ func (rs *Records) Repeat(d *trial.Draft, steps typedef.Steps, held bool) (resul
 	d.RollBack(before)
 	r := rs.valid(d, ticket, steps)
 	switch {
+	case d.Sibling != nil: // no trial can see that
+		return nil, at, d.Sibling
 	case r == nil:
 		return nil, at, ErrConflict
 	case retryable.Is(err) && !steps[at].Query:

@@ -12,6 +12,8 @@ type Stage struct {
 	Cut    *Cut
 	Newest uint64 // the number that the leader's node knows
 	Entry  Entry
+	// Eager saves the state before any item, because plain commands of the object depend on other groups too.
+	Eager bool
 }
 
 // An Entry is the one that is being evaluated.
@@ -38,6 +40,9 @@ func (s *Stage) next(it *protocol.Item) uint64 {
 		if terms, r, err := protocol.ReadItem(it.Body); err == nil && s.Cut.Passes(terms.Cut, r.Kind) {
 			return terms.Cut
 		}
+	}
+	if s.Eager && s.Newest%2 == 1 && s.Newest > s.Cut.Number() {
+		return s.Newest
 	}
 	if s.Cut.KeepsRowsForBackup() && s.Newest > s.Cut.Number() && s.Entry.Empty() {
 		return s.Newest

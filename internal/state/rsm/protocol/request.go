@@ -52,6 +52,7 @@ const (
 	RequestVoted   // courier. See transaction.Direct.Voted
 	RequestDecline // Number: the Status to answer, Name: its Body
 	RequestHistory // see HistoryRequest. It needs feature.History
+	RequestIndex   // Body: a globalindex.Inquiry, Brief: it is a probe. It needs feature.GlobalIndexes
 	requestKinds
 )
 
@@ -119,7 +120,7 @@ func (r *Request) Begins() bool { return r.Kind == RequestBegin || r.Kind == Req
 // session, since callers can use up those of its group and the slots of its node.
 func NeedsNoSession(request []byte) bool {
 	switch RequestKind(request[0]) {
-	case RequestDecide, RequestResolve, RequestInquire, RequestChores, RequestFallBack, RequestRelease, RequestHistory:
+	case RequestDecide, RequestResolve, RequestInquire, RequestChores, RequestFallBack, RequestRelease, RequestHistory, RequestIndex:
 		return true
 	}
 	return false

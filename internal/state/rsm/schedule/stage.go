@@ -55,7 +55,7 @@ func (s *Stage) Finish() error {
 
 func (s *Stage) fireTimers() {
 	d := s.Draft
-	if d.State.Ledger.Locked() {
+	if d.State.Ledger.Locked() || d.TimersWait {
 		return
 	}
 	for t := range d.State.Timers.Firing(d.Now) {

@@ -157,7 +157,7 @@ type oldRows struct {
 }
 
 func (o *oldRows) Set(space string, key, value []byte) []byte {
-	if !history.Owns(space) {
+	if history.Records(space) {
 		o.versions = append(o.versions, history.Version{Space: space, Key: key, Old: o.from.Get(space, key)})
 	}
 	return o.Writer.Set(space, key, value)

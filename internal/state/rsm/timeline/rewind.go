@@ -33,6 +33,9 @@ func (h *recorder) stepRewind() {
 		default:
 			var data []byte
 			if data, err = past.State(h.draft.Data()); err == nil {
+				err = h.draft.ReindexState(data, true)
+			}
+			if err == nil {
 				h.draft.SetUndecoded(data)
 			}
 		}

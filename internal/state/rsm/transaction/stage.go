@@ -69,6 +69,8 @@ func Passes(it *protocol.Item, holder protocol.ID, successors []protocol.ID) boo
 			return takesOver(it, holder)
 		case protocol.RequestCommand, protocol.RequestDeliver, protocol.RequestSkipItem, protocol.RequestDirect, protocol.RequestVoted, protocol.RequestHistory:
 			return false
+		case protocol.RequestIndex:
+			return r.Brief
 		case protocol.RequestCollect:
 			return r.ID != holder
 		case protocol.RequestPrepare:
@@ -99,6 +101,10 @@ type call struct {
 
 // Serve implements stage.Server.
 func (s *Stage) Serve(context *stage.Context, r *protocol.Request) (protocol.Answer, error) {
+	if d := s.Draft; d != nil {
+		d.Transaction = transactionOf(r)
+		defer func() { d.Transaction = protocol.ID{} }()
+	}
 	switch c := (&call{Context: context, stage: s}); r.Kind {
 	case protocol.RequestBegin:
 		c.takeOver(r)
@@ -136,4 +142,15 @@ func (s *Stage) Serve(context *stage.Context, r *protocol.Request) (protocol.Ans
 		c.Remove(ledger.KeyFor(ledger.RecordDecision, r.ID))
 	}
 	return protocol.Answer{}, nil
+}
+
+// transactionOf returns the transaction whose steps a request runs while other objects may be locked for it, or zero.
+func transactionOf(r *protocol.Request) (id protocol.ID) {
+	switch r.Kind {
+	case protocol.RequestPrepare:
+		return r.ID
+	case protocol.RequestVoted:
+		copy(id[:], r.Type)
+	}
+	return id
 }

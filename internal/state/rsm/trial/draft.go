@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/data/delta"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -25,6 +26,8 @@ type Evaluation struct {
 	Runs map[int]ItemRun
 	// RewindFailure is why a step of a rewind has failed, or nil.
 	RewindFailure error
+	// Claims must be granted before the entry is proposed, unless they are nil.
+	Claims *globalindex.Claims
 }
 
 // An ItemRun is what ran for one item of an entry.
@@ -37,8 +40,9 @@ type ItemRun struct {
 type Draft struct {
 	Trial
 	Evaluation
-	Wall    int64 // the leader's time, which the entry may not have
-	AllRuns bool  // see Evaluation.Runs
+	Wall       int64 // the leader's time, which the entry may not have
+	AllRuns    bool  // see Evaluation.Runs
+	TimersWait bool  // see PutOffTimers
 
 	// These describe the result that is being made.
 	Last  protocol.Run   // the command of its request

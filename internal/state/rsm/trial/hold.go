@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/data/delta"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
@@ -19,6 +20,8 @@ type Held struct {
 	// What is never stored can keep a small state, and the machine that has it, in place of a Change.
 	data []byte
 	next *program.Decoded
+	// claims are repeated by Redo. Those of a stored lock were granted before its entry.
+	claims []globalindex.Claim
 }
 
 // BeginHolding is called before the steps of a transaction, which count as one command of the tables.
@@ -47,7 +50,7 @@ func (t *Trial) Held(before Mark, transient bool) (h Held) {
 	if changes := t.ChangedRows(before); len(changes) > 0 {
 		requests.CommitRows(changes)
 	}
-	h.Requests = requests
+	h.Requests, h.claims = requests, slices.Clone(t.claims[before.claims:])
 	return h
 }
 

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
@@ -79,7 +80,7 @@ func (t *Trial) Pending(r *Reads) protocol.ID {
 // since. After an error, the caller must roll back.
 func (t *Trial) Redo(h *Held) error {
 	size, to := t.State.Object.Rows().Total().Bytes, redoing{Trial: t}
-	if err := t.commitState(h); err != nil {
+	if err := cmp.Or(t.reclaim(h.claims), t.commitState(h)); err != nil {
 		return err
 	}
 	if err := logentry.CarryOut(h.Requests, &to); err != nil {

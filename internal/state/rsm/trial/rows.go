@@ -72,7 +72,7 @@ func (t *Trial) access() *tables.Tx {
 func (t *Trial) Writing() *tables.Tx {
 	s := &t.State
 	if t.tables == nil {
-		t.tables = &tables.Leader{Journal: t.Journal(), Members: t.Leader.Members, Effects: t, Group: s.Name, Now: t.Now}
+		t.tables = &tables.Leader{Journal: t.Journal(), Members: t.Leader.Members, Effects: t, Observer: t.Indexer, Group: s.Name, Now: t.Now}
 		t.tables.NamesStreams, t.tables.Keys = t.Has(feature.NamedStreams), s.Object.KeyChecks(s.Build.Schema())
 		t.tables.KeepsHistory = t.Recorder != nil
 		t.tables.CarriesHistory = t.Recorder != nil && !t.Has(feature.DerivedHistory)

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
@@ -120,6 +121,8 @@ func (t *Trial) keep(work *program.Decoded, resultBytes int, before Mark) error 
 		if err := t.flush(MaxEndBytes - size - len(data)); err != nil {
 			return err
 		}
+	} else if err := t.ReindexState(data, false); err != nil {
+		return t.failure(err)
 	}
 	t.setData(data, true)
 	if _, bare := work.Machine.(typedef.Machine); bare && work.Typed.Renew() {
@@ -183,6 +186,9 @@ func (t *Trial) Ask(query []byte) (result []byte, err error) {
 	s := &t.State
 	_ = s.Announce(s.Build, 0, query)
 	t.reads.addRun()
+	if inquiry, is := globalindex.CutInquiry(query); is {
+		return t.Inquire(t, inquiry)
+	}
 	work := t.takeMachine()
 	if err := work.QueriesErr(); err != nil {
 		return nil, err

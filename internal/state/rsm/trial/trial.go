@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
@@ -43,9 +44,15 @@ type Leader struct {
 	Members tables.Members
 	// DiskFull leaves out upkeep: there is only room for the small entries that free space.
 	DiskFull bool
-	Observer Observer        // may be nil
-	Used     *tables.Usage   // gets what the trial of a transaction function has used; may be nil
-	History  *history.Policy // what the fleet says about the type, nil if nothing
+	Observer Observer             // may be nil
+	Used     *tables.Usage        // gets what the trial of a transaction function has used; may be nil
+	Claims   **globalindex.Claims // likewise gets its claims
+	History  *history.Policy      // what the fleet says about the type, nil if nothing
+	// Indexes is what the fleet says about the type's global indexes. It is nil outside of a fleet, and if this node's catalog is behind. Then
+	// IndexesUnknown is set.
+	Indexes        *globalindex.Policy
+	IndexesUnknown bool
+	Verdicts       *globalindex.Verdicts // on the claims of earlier evaluations of the same items; may be nil
 	// CarriedBytes replaces the limit on the history that an entry carries, unless it is 0. Only tests set it.
 	CarriedBytes int
 }
@@ -95,6 +102,15 @@ type Trial struct {
 	Recorder Recorder   // nil unless the object keeps history
 	Unfit    bool       // this build can run no command on the state
 
+	// See claims.go.
+	Indexer     tables.Observer // also of the state. It is nil unless the object has global indexes
+	IsTrial     bool            // it tries the calls of a transaction function, and makes no entry
+	Transaction protocol.ID     // whose steps run now, or zero
+	Sibling     error           // the last verdict that another object of that transaction has caused
+	claims      []globalindex.Claim
+	// Inquire answers a globalindex.Inquiry that is a step of a transaction.
+	Inquire func(t *Trial, inquiry []byte) ([]byte, error)
+
 	requests logentry.Requests // of the result that is being made
 	undo     []func()
 	item     int // counts the results of the entry
@@ -119,13 +135,13 @@ type Trial struct {
 
 // A Mark is a point to which a trial can go back.
 type Mark struct {
-	undo, requests, rows, states int
-	data                         []byte
+	undo, requests, rows, states, claims int
+	data                                 []byte
 }
 
 // Mark is good for one command. The next one may use the memory of the marked state again.
 func (t *Trial) Mark() Mark {
-	return Mark{len(t.undo), len(t.requests), t.RowBytes(), t.states, t.data}
+	return Mark{len(t.undo), len(t.requests), t.RowBytes(), t.states, len(t.claims), t.data}
 }
 
 // LastingMark is good for any number of commands.

@@ -1,0 +1,264 @@
+package group
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
+)
+
+// A GlobalIndexOf finds rows or states of type R in all objects of a type, by a key of type K. As a [GlobalRange], it has all of them. It is safe for
+// concurrent use.
+type GlobalIndexOf[K, R any] struct {
+	GlobalRange[K, R]
+
+	source  indexSource[R]
+	spec    globalindex.Spec
+	version int
+	format  *tables.KeyFormat[K]
+	key     func(R) K // nil if there is multi
+	multi   func(R) []K
+	where   func(R) bool // nil for all rows
+	// declared is first called when the type is in use, and all options are known.
+	declared func() *globalindex.Declared
+}
+
+// An indexSource is the table or the states that a global index covers.
+type indexSource[R any] struct {
+	typeName, table string
+	all             *globalIndexes
+	mustBeOpen      func()
+	decode          func([]byte) (R, error)
+	// schema returns the version of R, and codec.Codec.Former.
+	schema func() (version int, former map[string]string)
+}
+
+// globalIndexes are those of one type.
+type globalIndexes struct {
+	names    []string
+	each     []func() *globalindex.Declared
+	once     sync.Once
+	declared []*globalindex.Declared
+	options  func() []CallOption // of the type's calls
+}
+
+// GlobalIndexes serves globalindex.Of.
+func (t *typedDefinition[S]) GlobalIndexes() []*globalindex.Declared {
+	g := &t.global
+	g.once.Do(func() {
+		for _, declared := range g.each {
+			g.declared = append(g.declared, declared())
+		}
+	})
+	return g.declared
+}
+
+// GlobalIndex adds an index over the rows that a table has in all objects. key returns what a row is found by, and must depend on nothing but the row.
+// K follows the rules for the key of a [Table]. Rows with equal keys are in the order of their objects' names, and then of the table.
+//
+//	var byEmail = group.GlobalIndex(users, "email", func(u User) string { return u.Email }).Unique()
+//	var byTime = group.GlobalIndex(orders, "time", func(o Order) time.Time { return o.At })
+//
+// An index that is not [GlobalIndexOf.Unique] may lag, usually by a fraction of a second, and writes never wait for it. A read may miss the newest
+// rows, but each row that it returns has just been read from its object. See [GlobalRange.Including] to read your own writes.
+//
+// The fleet builds an index in the background once all its nodes have it. Until then, reads fail with [ErrIndexNotReady]. It builds the index again if the
+// keys change, see [GlobalIndexOf.Version]. To notice that, each node calls key with a few made-up rows when it starts, and ignores a panic.
+//
+// A key, the row's own key and the name of the object have at most 1,000 bytes together when they are encoded, where an integer takes up to 16 and a
+// time up to 24. Beyond that, [Rows.Put] returns [ErrTableLimit]. Whoever may query an object may also read its rows through an index.
+//
+// Call GlobalIndex in package variables. It panics like [Table], and if the type has 16 global indexes or one of this name.
+func GlobalIndex[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K) *GlobalIndexOf[K, R] {
+	return addGlobalIndex(t.indexSource(), name, &GlobalIndexOf[K, R]{key: key})
+}
+
+// GlobalMultiIndex is [GlobalIndex] for rows that have any number of keys, with the rules and limits of a [MultiIndex].
+func GlobalMultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, keys func(R) []K) *GlobalIndexOf[K, R] {
+	return addGlobalIndex(t.indexSource(), name, &GlobalIndexOf[K, R]{multi: keys})
+}
+
+// GlobalStateIndex is [GlobalIndex] for the states of a type of objects. An object is in it from its first successful command until it ends. The key is
+// checked after the command's function has returned, so a duplicate fails the whole command with [ErrDuplicate].
+func GlobalStateIndex[K, S any](d *Definition[S], name string, key func(S) K) *GlobalIndexOf[K, S] {
+	return addGlobalIndex(d.indexSource(), name, &GlobalIndexOf[K, S]{key: key})
+}
+
+// GlobalStateMultiIndex is [GlobalStateIndex] for states that have any number of keys, with the rules and limits of a [MultiIndex].
+func GlobalStateMultiIndex[K, S any](d *Definition[S], name string, keys func(S) []K) *GlobalIndexOf[K, S] {
+	return addGlobalIndex(d.indexSource(), name, &GlobalIndexOf[K, S]{multi: keys})
+}
+
+func (t *rowType[R]) indexSource() indexSource[R] {
+	return indexSource[R]{
+		typeName: t.typeName, table: t.table.Name, all: t.global, mustBeOpen: t.mustBeOpen,
+		decode: func(b []byte) (R, error) {
+			row, _, err := t.format.Decode(b)
+			return row, err
+		},
+		schema: func() (int, map[string]string) { return t.format.Version, t.format.Codecs[t.format.Version].Former() },
+	}
+}
+
+func (d *Definition[S]) indexSource() indexSource[S] {
+	if !d.object {
+		panic(fmt.Sprintf("group: type %q: only objects have global indexes: use group.DefineObject", d.name))
+	}
+	return indexSource[S]{
+		typeName: d.name, all: &d.global, mustBeOpen: d.mustBeOpen,
+		decode: func(b []byte) (state S, err error) {
+			m := stateMachine[S]{definition: d}
+			if drift := m.LoadObject(b); drift != nil && drift.Queries != nil {
+				return state, drift.Queries
+			}
+			return *m.state, nil
+		},
+		schema: func() (int, map[string]string) {
+			if d.codec == nil {
+				return d.version, nil
+			}
+			return d.version, d.codec.Former()
+		},
+	}
+}
+
+func addGlobalIndex[K, R any](source indexSource[R], name string, x *GlobalIndexOf[K, R]) *GlobalIndexOf[K, R] {
+	format, badKey := tables.NewKeyFormat[K]()
+	x.index, x.source, x.format, x.version = x, source, format, 1
+	x.spec = globalindex.Spec{Shape: globalindex.Shape{Name: name, Table: source.table}, KeyShape: format.Shape, Shards: globalindex.DefaultShards}
+	all := source.all
+	x.must(errors.Join(badKey, checkDefinition(name, maxTableName, x.key == nil && x.multi == nil)))
+	x.must(checkFree(name, slices.Contains(all.names, name), len(all.names), globalindex.MaxIndexes))
+	x.declared = sync.OnceValue(x.declare)
+	all.names, all.each = append(all.names, name), append(all.each, x.declared)
+	return x
+}
+
+// must panics if the type is in use, or for the error of a declaration.
+func (x *GlobalIndexOf[K, R]) must(err error) {
+	if x.source.mustBeOpen(); err != nil {
+		panic(fmt.Sprintf("group: global index %q of type %q: %v", x.spec.Name, x.source.typeName, err))
+	}
+}
+
+// Unique makes the index exact: no two rows have the same key, and [GlobalRange.Get] is linearizable. [Rows.Put] returns [ErrDuplicate] for a key that
+// another row has, in commands, timers, messages, transactions, edits and imports alike. A key is free as soon as the removal of its row is committed. So
+// one transaction cannot move a key from one object to another.
+//
+// A write that takes a key waits for one more commit, and so do the writes of the same object that share its log entry. While the key's part of the index or
+// its former owner is unavailable, such writes and lookups of the key fail with an error for which [IsTemporary] is true. All other writes work.
+//
+// If existing rows have duplicates, fleetctl doctor lists them, and the index is not ready until they are changed or deleted. A build that lacks the index
+// or computes other keys cannot change the rows, and hands the object to a replica that can. See [GlobalIndexOf.Dropped].
+//
+// Call it where the index is defined. It returns x.
+func (x *GlobalIndexOf[K, R]) Unique() *GlobalIndexOf[K, R] {
+	x.must(nil)
+	x.spec.Unique = true
+	return x
+}
+
+// Where leaves out the rows for which keep returns false. Call it where the index is defined. It returns x.
+func (x *GlobalIndexOf[K, R]) Where(keep func(R) bool) *GlobalIndexOf[K, R] {
+	x.must(nil)
+	x.where = keep
+	return x
+}
+
+// Version tells the forms of an index apart. It is 1 by default. Give a new one whenever its functions return something else for any row. The fleet then
+// builds the index again once all nodes have that version, as it does after a migration of the rows. Until that is complete, reads fail, and a unique
+// index lets no row take a key. To avoid that, add an index with another name, and drop the old one when the new one is ready.
+//
+// Call it where the index is defined. It panics if n is not positive. It returns x.
+func (x *GlobalIndexOf[K, R]) Version(n int) *GlobalIndexOf[K, R] {
+	if x.must(nil); n < 1 {
+		x.must(fmt.Errorf("it has version %d: give a positive one", n))
+	}
+	x.version = n
+	return x
+}
+
+// Shards sets over how many objects a new index is spread: 1 to 1,024, and 4 by default. More of them take more writes, but each page asks all of them. The
+// fleet doubles the number when they have 2 GiB each, and fleetctl index rebuild changes it while the index is in use.
+//
+// Call it where the index is defined. It panics for another number. It returns x.
+func (x *GlobalIndexOf[K, R]) Shards(n int) *GlobalIndexOf[K, R] {
+	if x.must(nil); n < 1 || n > globalindex.MaxShards {
+		x.must(fmt.Errorf("it has %d shards: give 1 to %d", n, globalindex.MaxShards))
+	}
+	x.spec.Shards = n
+	return x
+}
+
+// Dropped makes the fleet delete the index once all nodes say so. Until then this build keeps it up to date, so a canary or a rollback is safe. A later
+// deploy can remove the declaration. Only a unique index needs this step: any other is deleted when no node has it any longer.
+//
+// Call it where the index is defined. It returns x.
+func (x *GlobalIndexOf[K, R]) Dropped() *GlobalIndexOf[K, R] {
+	x.must(nil)
+	x.spec.Dropped = true
+	return x
+}
+
+func (x *GlobalIndexOf[K, R]) declare() *globalindex.Declared {
+	d := &globalindex.Declared{Spec: x.spec, KeyFromJSON: x.keyFromJSON}
+	version, former := x.source.schema()
+	form := sha256.Sum256(fmt.Appendf(globalindex.Fingerprint(former, x.keysOf), "%d %d %s", x.version, version, x.format.Shape))
+	d.Form = fmt.Sprintf("%d-%x", x.version, form[:6])
+	if o := calloption.Resolve(x.source.all.options()).OnDemand; o != nil {
+		d.Replicas, d.Require = o.Replicas, o.Require
+	}
+	d.KeysOf = func(b []byte) (tables.KeySet, error) {
+		_, keys, err := x.decode(b)
+		return keys, err
+	}
+	d.RowToJSON = func(b []byte) ([]byte, error) {
+		row, _, err := x.decode(b)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(&row)
+	}
+	return d
+}
+
+func (x *GlobalIndexOf[K, R]) keysOf(row R) tables.KeySet {
+	switch {
+	case x.where != nil && !x.where(row):
+		return nil
+	case x.multi == nil:
+		return tables.KeySet{x.format.Encode(x.key(row))}
+	}
+	var keys [][]byte
+	for _, key := range x.multi(row) {
+		keys = append(keys, x.format.Encode(key))
+	}
+	return tables.NewKeySet(keys)
+}
+
+// decode returns a stored row or state with its keys.
+func (x *GlobalIndexOf[K, R]) decode(b []byte) (row R, keys tables.KeySet, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("global index %q: its key function or a migration: %.200s: %w", x.spec.Name, fmt.Sprint(p), ErrPanicked)
+		}
+	}()
+	if row, err = x.source.decode(b); err != nil {
+		return row, nil, err
+	}
+	return row, x.keysOf(row), nil
+}
+
+func (x *GlobalIndexOf[K, R]) keyFromJSON(text []byte) ([]byte, error) {
+	var key K
+	if err := json.Unmarshal(text, &key); err != nil {
+		return nil, fmt.Errorf("%w: the key of global index %q is a %T: %v", ErrInvalidArgument, x.spec.Name, key, err)
+	}
+	return x.format.Encode(key), nil
+}

@@ -1,0 +1,217 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+)
+
+// A GlobalRange is some rows of a [GlobalIndexOf], in the order of their keys. The methods that return a GlobalRange narrow it like those of a [Range],
+// and read nothing. The others read through a node, a client or a grouptest.Fleet:
+//
+//	page, err := byTime.Reverse().Page(ctx, node, cursor, 50)
+//
+// A read is no snapshot, because each object answers at its own moment, and it cannot read the past. A client whose token is limited to a prefix gets only
+// the rows of objects with that prefix. Besides the errors of a query, a read may fail with [ErrIndexNotReady], for which [IsTemporary] is true.
+type GlobalRange[K, R any] struct {
+	index     *GlobalIndexOf[K, R]
+	keys      rows.Range
+	including []string
+	invalid   error
+}
+
+// A Hit is a row or state that a global index has found.
+type Hit[R any] struct {
+	Object string `json:"object"` // the name of the object that has it
+	Row    R      `json:"row"`
+}
+
+// From keeps the rows with keys at or above key.
+func (r GlobalRange[K, R]) From(key K) GlobalRange[K, R] { return r.narrow(rows.Range.From, key) }
+
+// After keeps the rows with keys above key.
+func (r GlobalRange[K, R]) After(key K) GlobalRange[K, R] { return r.narrow(rows.Range.After, key) }
+
+// Before keeps the rows with keys below key.
+func (r GlobalRange[K, R]) Before(key K) GlobalRange[K, R] { return r.narrow(rows.Range.Before, key) }
+
+// Through keeps the rows with keys at or below key.
+func (r GlobalRange[K, R]) Through(key K) GlobalRange[K, R] { return r.narrow(rows.Range.Through, key) }
+
+// Only keeps the rows with this key.
+func (r GlobalRange[K, R]) Only(key K) GlobalRange[K, R] { return r.narrow(rows.Range.Prefix, key) }
+
+// Match keeps the rows whose keys have the same first n fields as key, see [Range.Match].
+func (r GlobalRange[K, R]) Match(key K, n int) GlobalRange[K, R] {
+	return r.prefix(r.index.format.Fields(key, n))
+}
+
+// Prefix keeps the rows whose keys begin with key, see [Range.Prefix].
+func (r GlobalRange[K, R]) Prefix(key K) GlobalRange[K, R] {
+	return r.prefix(r.index.format.Prefix(key))
+}
+
+// Reverse returns the same rows in the opposite order.
+func (r GlobalRange[K, R]) Reverse() GlobalRange[K, R] {
+	r.keys.Reverse = !r.keys.Reverse
+	return r
+}
+
+// Including makes a read see all that was committed in some objects before it began, so that a caller can read its own writes on any node. It costs a
+// query of each object, and a commit if the index is behind. A read can name up to 64 objects. A unique index needs none, because it does not lag.
+func (r GlobalRange[K, R]) Including(objects ...string) GlobalRange[K, R] {
+	r.including = slices.Concat(r.including, objects)
+	return r
+}
+
+func (r GlobalRange[K, R]) narrow(to func(rows.Range, []byte) rows.Range, key K) GlobalRange[K, R] {
+	r.keys = to(r.keys, r.index.format.Encode(key))
+	return r
+}
+
+func (r GlobalRange[K, R]) prefix(prefix []byte, err error) GlobalRange[K, R] {
+	if r.keys = r.keys.Prefix(prefix); err != nil {
+		r.invalid = err
+	}
+	return r
+}
+
+// Get returns the first row with a key, and whether there is one.
+//
+// In a unique index it is linearizable, and c may be the tx of [Atomically]. The transaction then sees its own changes, and commits only if the answer still
+// holds. The error is [ErrIndexNotReady] if several rows have the key, which takes a forced recovery.
+func (r GlobalRange[K, R]) Get(ctx context.Context, c Caller, key K) (Hit[R], bool, error) {
+	if !r.index.spec.Unique {
+		for hit, err := range r.Only(key).inPages(ctx, c, 1) {
+			return hit, err == nil, err
+		}
+		return Hit[R]{}, false, nil
+	}
+	read := r.newRead(globalindex.Lookup)
+	if read.Key = r.index.format.Encode(key); r.invalid == nil && !r.keys.Contains(read.Key) {
+		return Hit[R]{}, false, nil
+	}
+	hits, _, err := r.read(ctx, c, read)
+	if len(hits) == 0 {
+		return Hit[R]{}, false, err
+	}
+	return hits[0], true, nil
+}
+
+// Page returns up to limit rows after a cursor, or from the beginning for "". It ends early at 1,000 rows or 512 KiB, and after it has passed over many
+// entries of rows that are gone. It may then be empty, so go on until Next is empty. It fails if the object of one of its rows is unavailable.
+//
+// A cursor is text that fits into a URL. It has the keys and the object's name of the last row, unencrypted, and stays valid when rows change or the index is
+// spread anew. The error is [ErrInvalidArgument] if limit is not positive, if the cursor is damaged or from another index, version or direction, or if c is
+// the tx of [Atomically].
+func (r GlobalRange[K, R]) Page(ctx context.Context, c Caller, cursor string, limit int) (Page[Hit[R]], error) {
+	read := r.newRead(globalindex.Page)
+	read.Span = globalindex.SpanOf(r.keys, limit)
+	if err := read.Resume(cursor); err != nil {
+		r.invalid = err
+	}
+	hits, next, err := r.read(ctx, c, read)
+	return Page[Hit[R]]{hits, read.Cursor(next)}, err
+}
+
+// All yields the rows, and reads them a page at a time. An error is the last thing that it yields, so check it.
+func (r GlobalRange[K, R]) All(ctx context.Context, c Caller) iter.Seq2[Hit[R], error] {
+	return r.inPages(ctx, c, 200)
+}
+
+func (r GlobalRange[K, R]) inPages(ctx context.Context, c Caller, size int) iter.Seq2[Hit[R], error] {
+	return func(yield func(Hit[R], error) bool) {
+		for rest, cursor := r, ""; ; rest.including = nil {
+			page, err := rest.Page(ctx, c, cursor, size)
+			if err != nil {
+				yield(Hit[R]{}, err)
+				return
+			}
+			for _, hit := range page.Rows {
+				if !yield(hit, nil) {
+					return
+				}
+			}
+			if cursor = page.Next; cursor == "" {
+				return
+			}
+		}
+	}
+}
+
+// CatchUp returns when the index is ready, and has all that was committed before the call. It asks each object of the type, so it is meant for tests and
+// deploys. Without a deadline in ctx, it fails if the index is not ready within the time limit of c.
+func (x *GlobalIndexOf[K, R]) CatchUp(ctx context.Context, c Caller) error {
+	read := x.newRead(globalindex.CatchUp)
+	for read.Span = new(globalindex.Span); ; {
+		_, next, err := x.read(ctx, c, read)
+		if read.Span.After = next; next == nil {
+			return err
+		}
+	}
+}
+
+func (r GlobalRange[K, R]) newRead(verb globalindex.Verb) *globalindex.Read {
+	return &globalindex.Read{Verb: verb, Type: r.index.source.typeName, Shape: r.index.declared().Shape, Including: r.including}
+}
+
+// read returns the hits that have their keys in this build.
+func (r GlobalRange[K, R]) read(ctx context.Context, c Caller, read *globalindex.Read) ([]Hit[R], *globalindex.Place, error) {
+	x := r.index
+	if r.invalid == nil {
+		r.invalid = read.Check()
+	}
+	if r.invalid != nil {
+		return nil, nil, indexFailure(read, Final, r.invalid)
+	}
+	var result globalindex.Result
+	var err error
+	if tx, inside := c.(*transaction); inside {
+		result, err = tx.lookUp(ctx, read, calloption.Resolve(x.source.all.options()))
+	} else {
+		result, err = readIndex(ctx, c, read)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	hits := make([]Hit[R], 0, len(result.Hits))
+	for _, h := range result.Hits {
+		switch row, keys, err := x.decode(h.Value); {
+		case err != nil:
+			return nil, nil, indexFailure(read, Final, fmt.Errorf("object %q: %w", h.Place.Object, err))
+		case keys.Has(h.Place.Key):
+			hits = append(hits, Hit[R]{h.Place.Object, row})
+		case x.spec.Unique:
+			return nil, nil, indexFailure(read, Final, fmt.Errorf("this build gives a row of object %q another key: give the index a new Version: %w", h.Place.Object, ErrStateMismatch))
+		}
+	}
+	return hits, result.Next, nil
+}
+
+func readIndex(ctx context.Context, c Caller, read *globalindex.Read) (globalindex.Result, error) {
+	answer, err := c.Query(ctx, globalindex.Reserved, read.Query(), ofType(read.Type))
+	if call, is := err.(*CallError); is {
+		err = indexFailure(read, call.Outcome, call.Err)
+	}
+	if err != nil {
+		return globalindex.Result{}, err
+	}
+	result, err := globalindex.ResultFormat.Decode(answer)
+	switch {
+	case err != nil:
+		return result, indexFailure(read, Final, fmt.Errorf("the answer cannot be read: %T must pass on its queries unchanged", c))
+	case result.NotReady != "":
+		return result, indexFailure(read, NotProposed, fmt.Errorf("%s: %w", result.NotReady, ErrIndexNotReady))
+	}
+	return result, nil
+}
+
+// indexFailure returns the error of a read. It names the index in place of a group.
+func indexFailure(read *globalindex.Read, outcome Outcome, err error) error {
+	return &CallError{Op: "query", Group: globalindex.Reserved + " " + read.Shape.Name, Outcome: outcome, Err: err}
+}

@@ -1,0 +1,187 @@
+package indexes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+)
+
+const (
+	// visitedObjects is how many objects a keeper indexes before it records its progress.
+	visitedObjects = 128
+	// fullShard is the average size at which an index gets twice as many shards.
+	fullShard = 2 << 30
+)
+
+// addLayout creates the shards of a new layout, and records next with it in place of old. A layout that is not complete is given up for it.
+func (k *keeper) addLayout(ctx context.Context, c *catalog.Machine, old, next *globalindex.Index, spec *globalindex.Spec) error {
+	l := globalindex.Layout{ID: uint64(k.Router.Clock.Now().UnixMicro()), Shards: next.Shards}
+	for _, other := range next.Layouts {
+		l.ID = max(l.ID, other.ID+1)
+	}
+	if restores := c.Restores().Incomplete(); slices.ContainsFunc(restores, catalog.Restore.Whole) {
+		return restores.Await(next.ShardName(&l, 0), globalindex.ShardType)
+	}
+	limited, cancel := k.Exec.WithTimeout(ctx, orphanAge/2)
+	defer cancel()
+	how := &calloption.OnDemand{Replicas: cmp.Or(spec.Replicas, 3), Require: spec.Require, MaxGroups: catalog.MaxGroups, MaxLingering: catalog.MaxGroups}
+	err := k.Exec.Each(l.Shards, 64, func(n int) error {
+		_, err := k.Control.Groups.Create(limited, next.ShardName(&l, n), globalindex.ShardType, how)
+		return err
+	})
+	if err = cmp.Or(err, k.Router.CatchUp(limited)); err != nil {
+		return fmt.Errorf("create its shards: %w", err)
+	}
+	for i := range next.Layouts {
+		if other := &next.Layouts[i]; other.Stage == globalindex.Building {
+			other.Stage = globalindex.Retired
+		}
+	}
+	l.Below, l.Total = c.NextGroup(), len(c.AllGroupsIf(func(g *catalog.Group) bool { return hasRows(g, next.Type) }))
+	next.Layouts, next.Rebuild, next.Catalog = append(next.Layouts, l), false, c.ID()
+	if err := k.record(limited, old, next); err != nil {
+		return err
+	}
+	k.event("index_begun", next, fmt.Sprintf("%d objects, %d shards", l.Total, l.Shards))
+	return nil
+}
+
+// retireLost returns x itself, unless one of its layouts may lack entries.
+func retireLost(c *catalog.Machine, x *globalindex.Index) *globalindex.Index {
+	next := x
+	for i, t := range targets(x) {
+		lost := x.Catalog != c.ID()
+		for n := 0; n < t.layout.Shards && !lost; n++ {
+			g, exists := c.Group(t.shardName(n))
+			lost = !exists || g.ID >= t.layout.Below
+		}
+		if lost && t.layout.Stage != globalindex.Retired {
+			next = next.Clone()
+			next.Layouts[i].Stage = globalindex.Retired
+		}
+	}
+	return next
+}
+
+// removeLayout removes the shards of a retired layout, and then the layout. Until then a node whose catalog is behind may read it, so writers keep it true.
+func (k *keeper) removeLayout(ctx context.Context, t target) error {
+	err := k.Exec.Each(t.layout.Shards, parallelCalls, func(n int) error {
+		if err := k.removeShard(ctx, t.shardName(n)); !errors.Is(err, group.ErrNoGroup) {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	next := t.Clone()
+	next.Layouts = slices.DeleteFunc(next.Layouts, func(l globalindex.Layout) bool { return l.ID == t.layout.ID })
+	return k.record(ctx, t.Index, next)
+}
+
+// change records a change of one layout.
+func (k *keeper) change(ctx context.Context, t target, edit func(*globalindex.Index, *globalindex.Layout)) error {
+	next := t.Clone()
+	edit(next, &next.Layouts[slices.IndexFunc(next.Layouts, func(l globalindex.Layout) bool { return l.ID == t.layout.ID })])
+	if next.Setting() == t.Setting() {
+		return nil
+	}
+	return k.record(ctx, t.Index, next)
+}
+
+// build indexes the next objects. One that is added meanwhile follows the layout from its first command on.
+func (k *keeper) build(ctx context.Context, t target) error {
+	c, err := k.Router.CurrentCatalog(ctx)
+	if err != nil {
+		return err
+	}
+	names := namesOf(c, t.Type, group.Filter{After: t.layout.Cursor}, visitedObjects)
+	if len(names) > 0 {
+		err = k.sendAll(ctx, t.Type, names, true)
+	} else if k.loaded { // such an object may have got its name after the cursor had passed
+		err = errors.New("objects are being restored or recovered")
+	}
+	if err != nil {
+		waits := strconv.QuoteToASCII(quote.Shorten(err.Error(), 300))
+		return errors.Join(err, k.change(ctx, t, func(_ *globalindex.Index, l *globalindex.Layout) { l.Waits = waits[1 : len(waits)-1] }))
+	}
+	if len(names) == 0 {
+		return k.finish(ctx, t)
+	}
+	return k.change(ctx, t, func(_ *globalindex.Index, l *globalindex.Layout) {
+		l.Cursor, l.Done, l.Waits = names[len(names)-1], l.Done+len(names), ""
+		l.Total = max(l.Total, l.Done)
+	})
+}
+
+// finish lets readers use a layout that has all rows, unless the index has never been free of duplicates. It retires the older layouts.
+func (k *keeper) finish(ctx context.Context, t target) error {
+	stage := globalindex.Ready
+	if t.Unique && !t.Proven {
+		found, open, err := k.duplicates(ctx, t, 1)
+		if err != nil {
+			return err
+		}
+		if len(found)+open > 0 {
+			stage = globalindex.Filled
+		}
+	}
+	err := k.change(ctx, t, func(x *globalindex.Index, l *globalindex.Layout) {
+		for i := range x.Layouts {
+			x.Layouts[i].Stage = globalindex.Retired
+		}
+		*l = globalindex.Layout{ID: l.ID, Shards: l.Shards, Below: l.Below, Stage: stage}
+		if stage == globalindex.Ready {
+			x.Enforced, x.Proven = x.Unique, x.Unique
+		}
+	})
+	if err == nil && stage == globalindex.Ready {
+		k.event("index_ready", t.Index, "")
+	}
+	return err
+}
+
+// inspect ends the contests that are over, and asks for more shards if these are large.
+func (k *keeper) inspect(ctx context.Context, t target) error {
+	now := k.Exec.Monotonic()
+	if k.inspected != 0 && time.Duration(now-k.inspected) < inspectEvery {
+		return nil
+	}
+	k.inspected = now
+	ctx, cancel := k.Router.WithTimeout(ctx)
+	defer cancel()
+	size, err := k.sizeOf(ctx, t)
+	if err == nil && size.Bytes > fullShard*int64(t.layout.Shards) && t.layout.Shards < globalindex.MaxShards {
+		return k.change(ctx, t, func(x *globalindex.Index, l *globalindex.Layout) {
+			x.Shards, x.Rebuild = min(2*l.Shards, globalindex.MaxShards), true
+		})
+	}
+	if err == nil && len(size.Contests) > 0 {
+		_, _, err = k.duplicates(ctx, t, contestsAtOnce)
+	}
+	return err
+}
+
+// sizeOf adds up the shards of a layout. The result has one contest of each shard that has any.
+func (s *Service) sizeOf(ctx context.Context, t target) (sum shard.Description, err error) {
+	all := make([]shard.Description, t.layout.Shards)
+	err = s.Exec.Each(len(all), parallelCalls, func(n int) (err error) {
+		all[n], err = callShard(ctx, s, t, n, shard.Describe, shard.Question{Below: t.layout.Below, Limit: 1})
+		return err
+	})
+	for _, d := range all {
+		sum.Entries, sum.Bytes, sum.Contests = sum.Entries+d.Entries, sum.Bytes+d.Bytes, append(sum.Contests, d.Contests...)
+	}
+	return sum, err
+}

@@ -1,0 +1,192 @@
+package indexes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/replica/effects"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
+)
+
+// An object keeps what its indexes lack. Any node may fetch that, pass it to the shards and acknowledge it, also at the same time as another node.
+
+// gatherTime is how long a change waits for others of its object. Each batch costs the object an entry.
+const gatherTime = 100 * time.Millisecond
+
+// SendEntries implements engine.Indexes. The object replaces or cancels the effect when it hears of a batch.
+func (s *Service) SendEntries(ctx context.Context, of effects.Names, arg []byte) error {
+	if err := s.awaitOpen(ctx); err != nil {
+		return err
+	}
+	if wait := gatherTime - s.Router.Clock.Now().Sub(time.Unix(0, indexing.Since(arg))); wait > 0 && !s.Exec.Sleep(ctx, min(wait, gatherTime)) {
+		return ctx.Err()
+	}
+	for {
+		if more, err := s.send(ctx, of.Type, of.Group, true); err != nil || !more {
+			return err
+		}
+	}
+}
+
+// Lags returns for each type how long the oldest change has waited, among the objects that this node leads.
+func (s *Service) Lags() map[string]time.Duration {
+	lags, now := make(map[string]time.Duration), s.Router.Clock.Now()
+	s.Effects.EachPending(globalindex.Reserved, func(of effects.Names, e *timers.Effect) {
+		lags[of.Type] = max(lags[of.Type], now.Sub(time.Unix(0, indexing.Since(e.Arg))))
+	})
+	return lags
+}
+
+// send passes one batch of an object to the shards, and reports whether the object may have more. Unless it must acknowledge, it leaves that to the effect
+// if there is no more.
+func (s *Service) send(ctx context.Context, typeName, object string, acknowledge bool) (more bool, err error) {
+	answer, err := s.inquire(ctx, typeName, object, globalindex.Inquiry{Fetch: true})
+	if errors.Is(err, errAbsent) {
+		return false, nil
+	}
+	var b globalindex.Batch
+	var failure error // of a pass, which a newer policy may end
+	if _, own := errors.AsType[*group.MachineError](err); own {
+		failure = errors.New(err.Error())
+	} else if err != nil {
+		return false, err
+	} else if b, err = globalindex.BatchFormat.Borrow(answer); err != nil {
+		return false, err
+	}
+	records, err := s.recordsAt(ctx, typeName, b.Policy)
+	if err != nil {
+		return false, err
+	}
+	for i := range b.Changes {
+		if x := live(records, typeName, b.Changes[i].Shape); x != nil {
+			if err := s.publish(ctx, x, &b.Changes[i]); err != nil {
+				return false, fmt.Errorf("global index %q: %w", x.Name, err)
+			}
+		}
+	}
+	policy := records.Policy(typeName)
+	behind := b.Policy.Before(policy.Version) && (b.Policy.Epoch != 0 || len(policy.Indexes) > 0 || failure != nil)
+	if behind {
+		b.Done.Policy = policy.Encoded
+	}
+	if more = behind || b.Waits || b.More; !more && (!acknowledge || len(b.Done.Queue) == 0 && b.Done.Pass == nil) {
+		return false, failure
+	}
+	return more, errors.Join(failure, s.step(ctx, object, b.Group, &b.Done))
+}
+
+func (s *Service) step(ctx context.Context, object string, g ident.GroupID, step *globalindex.Step) error {
+	failure, err := s.request(ctx, object, g, globalindex.Inquiry{Step: step})
+	switch {
+	case errors.Is(err, group.ErrNoGroup): // the next fetch finds out what has become of it
+		return nil
+	case err == nil && len(failure) > 0:
+		return errors.New(string(failure))
+	}
+	return err
+}
+
+// publish applies changes to all layouts of an index.
+func (s *Service) publish(ctx context.Context, x *globalindex.Index, c *globalindex.Changes) error {
+	for _, t := range targets(x) {
+		var err error
+		if !x.Unique && len(c.Add)+len(c.Remove) < 100 && len(c.Add) > 0 { // all go to one shard
+			_, err = s.write(ctx, t, t.shardOf(&c.Add[0].Place), shard.Changes{Remove: c.Remove, Add: c.Add})
+		} else if _, err = s.writeAll(ctx, t, c.Add, adding); err == nil || errors.Is(err, errMoved) {
+			_, err = s.writeAll(ctx, t, c.Remove, removing)
+		}
+		if err == nil {
+			err = s.contest(ctx, t, c.Twice)
+		}
+		if err != nil && !errors.Is(err, errMoved) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) contest(ctx context.Context, t target, keys [][]byte) error {
+	for _, p := range parcels(t, keys, func(key *[]byte) *globalindex.Place { return &globalindex.Place{Key: *key} }) {
+		if _, err := s.write(ctx, t, p.shard, shard.Changes{Twice: p.items}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sendAll returns when the indexes have all that some objects had committed before the call.
+func (s *Service) sendAll(ctx context.Context, typeName string, objects []string, acknowledge bool) error {
+	return s.Exec.Each(len(objects), parallelCalls, func(i int) error {
+		for {
+			more, err := s.send(ctx, typeName, objects[i], acknowledge)
+			if err != nil {
+				return fmt.Errorf("object %q: %w", objects[i], err)
+			}
+			if !more {
+				return nil
+			}
+		}
+	})
+}
+
+// hasRows reports whether a group is an object of a type that has its name and may have rows, or will have both.
+func hasRows(g *catalog.Group, typeName string) bool {
+	return g.Type == typeName && g.Phase != catalog.Archived && !g.Unused()
+}
+
+// catchUpObjects is how many objects one globalindex.CatchUp covers.
+const catchUpObjects = 256
+
+func (s *Service) catchUp(ctx context.Context, r *globalindex.Read) (next *globalindex.Place, err error) {
+	ctx, cancel := s.Router.WithTimeout(ctx)
+	defer cancel()
+	for {
+		_, _, err := s.readable(ctx, r.Type, r.Shape)
+		if err == nil {
+			break
+		}
+		if _, waits := errors.AsType[notReady](err); !waits || !s.Exec.Sleep(ctx, 100*time.Millisecond) {
+			return nil, errors.Join(ctx.Err(), errors.New(err.Error()))
+		}
+	}
+	c, err := s.Router.CurrentCatalog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	filter := group.Filter{Prefix: r.Prefix, Used: true}
+	if r.Span.After != nil {
+		filter.After = r.Span.After.Object
+	}
+	names := namesOf(c, r.Type, filter, catchUpObjects)
+	if len(names) == catchUpObjects {
+		next = &globalindex.Place{Object: names[len(names)-1]}
+	}
+	return next, s.sendAll(ctx, r.Type, names, false)
+}
+
+// namesOf returns the first names of a type's objects that a filter selects, with those that linger.
+func namesOf(c *catalog.Machine, typeName string, f group.Filter, limit int) (names []string) {
+	for after := f.After; ; {
+		some := c.Groups(after, 1000)
+		for _, g := range some {
+			if hasRows(g, typeName) && strings.HasPrefix(g.Name, f.Prefix) {
+				if names = append(names, g.Name); len(names) == limit {
+					return names
+				}
+			}
+			after = g.Name
+		}
+		if len(some) == 0 {
+			return names
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package globalindex
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"hash/fnv"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/data/tables"
+)
+
+// A program that changes a key function may forget to give the index a new version, and a new object has no rows that could reveal it. So builds
+// compare their functions by the keys that these return for made-up rows. Fleets store the result, so the made-up rows must never change.
+
+const (
+	samples     = 24
+	sampleDepth = 4
+)
+
+var sampleTexts = [...]string{
+	"ann", " Ann Lee ", "Ann.Lee+tag@Example.COM", "", "ÄÖ straße İ", "https://Example.com/a/B?c=d", "007", "one,Two;three-four_5",
+	"A sentence that is long enough for a function to cut it, if it keeps only the first few dozen bytes of a text, as many of them do.",
+}
+
+// Fingerprint returns a hash of the keys of made-up rows. former is codec.Codec.Former of R, so that a renamed field keeps its values.
+func Fingerprint[R any](former map[string]string, keysOf func(R) tables.KeySet) []byte {
+	oldNames := make(map[string]string)
+	for path, today := range former {
+		old, now := lastName(path), lastName(today)
+		if known, has := oldNames[now]; today != "" && old != now && (!has || old < known) {
+			oldNames[now] = old
+		}
+	}
+	sum := sha256.New()
+	for n := range samples {
+		var row R
+		sampler{oldNames, n}.fill(reflect.ValueOf(&row).Elem(), "", 0)
+		func() {
+			defer func() {
+				if recover() != nil { // a function may rely on what the commands have checked
+					fmt.Fprint(sum, "panic")
+				}
+			}()
+			fmt.Fprintf(sum, "%x;", [][]byte(keysOf(row)))
+		}()
+	}
+	return sum.Sum(nil)
+}
+
+func lastName(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }
+
+// A sampler makes up one row. Each value depends only on the path of its field, so other fields can come and go.
+type sampler struct {
+	oldNames map[string]string
+	number   int
+}
+
+func (s sampler) fill(v reflect.Value, path string, depth int) {
+	h := fnv.New32a()
+	fmt.Fprintf(h, "%d %s", s.number, path)
+	n := int(h.Sum32() >> 8)
+	switch kind := v.Kind(); {
+	case v.Type() == reflect.TypeFor[time.Time]():
+		if n%5 != 0 {
+			v.Set(reflect.ValueOf(time.Unix(1_700_000_000+int64(n), int64(n)).UTC()))
+		}
+	case kind == reflect.String:
+		if text := sampleTexts[n%len(sampleTexts)]; text != "" {
+			v.SetString(fmt.Sprintf("%s%s", text, strings.Repeat(" ", n%2)))
+		}
+	case kind == reflect.Bool:
+		v.SetBool(n%2 == 0)
+	case v.CanInt():
+		v.SetInt(int64(n%(1+n%7*20)) - int64(n%11/10))
+	case v.CanUint():
+		v.SetUint(uint64(n % (1 + n%7*20)))
+	case v.CanFloat():
+		v.SetFloat(float64(n%1000) / 8)
+	case depth < sampleDepth:
+		s.fillParts(v, path, depth+1, n)
+	}
+}
+
+func (s sampler) fillParts(v reflect.Value, path string, depth, n int) {
+	switch t := v.Type(); t.Kind() {
+	case reflect.Pointer:
+		if n%4 != 0 {
+			v.Set(reflect.New(t.Elem()))
+			s.fill(v.Elem(), path, depth)
+		}
+	case reflect.Slice, reflect.Array:
+		if t.Kind() == reflect.Slice {
+			v.Set(reflect.MakeSlice(t, n%4, n%4))
+		}
+		for i := range min(v.Len(), 32) {
+			s.fill(v.Index(i), fmt.Sprint(path, "#", i), depth)
+		}
+	case reflect.Map:
+		key, value := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
+		s.fill(key, path+"#key", depth)
+		s.fill(value, path+"#value", depth)
+		v.Set(reflect.MakeMap(t))
+		v.SetMapIndex(key, value) // a single one, so the order of a loop does not matter
+	case reflect.Struct:
+		for f := range t.Fields() {
+			name, _, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
+			if name == "" {
+				name = f.Name
+			}
+			if old, renamed := s.oldNames[name]; renamed {
+				name = old
+			}
+			if f.IsExported() && name != "-" {
+				s.fill(v.Field(f.Index[0]), path+"."+name, depth)
+			}
+		}
+	}
+}

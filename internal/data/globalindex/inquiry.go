@@ -1,0 +1,97 @@
+package globalindex
+
+import (
+	"bytes"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+)
+
+// An Inquiry is what a node asks an object. It travels as a query, or as a request if it must get an entry of the object's log. One field is set.
+type Inquiry struct {
+	Probe *Probe `msgpack:"p,omitempty"` // answered with a Probed
+	Fetch bool   `msgpack:"f,omitempty"` // only in a query; answered with a Batch
+	Step  *Step  `msgpack:"s,omitempty"` // only in a request
+}
+
+// A Probe asks which of some entries have rows.
+type Probe struct {
+	Shape  Shape   `msgpack:"s"`
+	Places []Place `msgpack:"p"`
+	Rows   bool    `msgpack:"r,omitempty"` // the answer has the rows themselves
+}
+
+// Probed answers a Probe.
+type Probed struct {
+	Stamp Stamp `msgpack:"s"` // for proofs. It is zero inside a transaction function
+	// Behind says that the object cannot answer until it has indexed its rows, or has finished a rewind.
+	Behind bool      `msgpack:"b,omitempty"`
+	Holder [16]byte  `msgpack:"h"` // the transaction that has locked the object, unless that is only a hold
+	Found  []Finding `msgpack:"f"` // for the first places. It has at least one, and ends early if the rows are large
+}
+
+// A Finding is the answer for one place.
+type Finding struct {
+	Rows []Row `msgpack:"r"` // several if a unique key has duplicates
+	// Unsettled says that an absence is no proof, because a lock or a rewind may still add the row.
+	Unsettled bool `msgpack:"u,omitempty"`
+}
+
+// A Row is one that was found.
+type Row struct {
+	Key   []byte `msgpack:"k"`
+	Value []byte `msgpack:"v"`
+}
+
+// A Batch is the next part of what an object has not sent to its indexes yet.
+type Batch struct {
+	Group   ident.GroupID `msgpack:"g"`           // the only one that may get Done
+	Policy  Version       `msgpack:"v"`           // that the object follows
+	Waits   bool          `msgpack:"w,omitempty"` // the object needs a Step before it has more to send
+	More    bool          `msgpack:"m,omitempty"` // it has more to send than this
+	Changes []Changes     `msgpack:"c"`
+	Done    Step          `msgpack:"d"` // acknowledges the batch
+}
+
+// Changes are those of one index.
+type Changes struct {
+	Shape  Shape    `msgpack:"s"`
+	Add    []Entry  `msgpack:"a"`
+	Remove []Entry  `msgpack:"r"` // proofs
+	Twice  [][]byte `msgpack:"t"` // unique keys that several rows of the object have
+}
+
+// A Step makes an object follow a policy, forget what it has sent, and index some more of its rows. It can be repeated at any time.
+type Step struct {
+	Policy []byte `msgpack:"p"` // may be empty
+	Queue  []byte `msgpack:"q"` // the key of the last change that was sent
+	Pass   *Pass  `msgpack:"s,omitempty"`
+}
+
+// A Pass moves the scan of an index's rows forward, if that is still where it was.
+type Pass struct {
+	Index string `msgpack:"i"`
+	From  []byte `msgpack:"f"`
+	To    []byte `msgpack:"t"` // empty if the scan is complete
+}
+
+// The formats of inquiries and their answers.
+var (
+	InquiryFormat = typedef.NewFormat[Inquiry]()
+	ProbedFormat  = typedef.NewFormat[Probed]()
+	BatchFormat   = typedef.NewFormat[Batch]()
+)
+
+// inquiryHead begins the query of an Inquiry, like the name of an operation.
+var inquiryHead = append([]byte{byte(len(Reserved))}, Reserved...)
+
+// Query returns the inquiry as a query.
+func (q Inquiry) Query() []byte {
+	return InquiryFormat.Append(append(make([]byte, 0, 192), inquiryHead...), q)
+}
+
+// CutInquiry returns the encoded Inquiry in a query, and whether it is one.
+func CutInquiry(query []byte) ([]byte, bool) { return bytes.CutPrefix(query, inquiryHead) }
+
+// IsInquiry reports whether a query is one.
+func IsInquiry(query []byte) bool { return bytes.HasPrefix(query, inquiryHead) }

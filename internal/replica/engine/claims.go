@@ -1,0 +1,95 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/replica/effects"
+	"github.com/raftfleet/raftfleet/internal/state/retryable"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
+)
+
+// An evaluation whose commands take keys of unique global indexes is proposed only once these are granted. It is the very entry that was evaluated, so
+// it does not matter that a command may make other keys when it runs again. If a key is refused, the same items are evaluated again with the verdict. No
+// later item joins them, because the verdict would be older than its call.
+
+// Indexes is what a host needs of global indexes.
+type Indexes interface {
+	// Policy returns what an object must follow, or nil if this node cannot know. It must not wait.
+	Policy(typeName string, g ident.GroupID) *globalindex.Policy
+	// Confirm adds verdicts on claims, and sets Again unless all are granted. It then calls done, from any goroutine. It must not block.
+	Confirm(c *globalindex.Claims, v *globalindex.Verdicts, done func())
+	// SendEntries runs the effect that passes the changes of an object to its indexes.
+	SendEntries(ctx context.Context, of effects.Names, arg []byte) error
+}
+
+// confirm finishes an evaluation that has claims. cut is the number of the backup that it has known.
+func (e *evaluation) confirm(done *trial.Evaluation, cut uint64) {
+	m := e.member
+	if e.verdicts == nil {
+		e.verdicts = new(globalindex.Verdicts)
+	}
+	m.host.config.Indexes.Confirm(done.Claims, e.verdicts, func() {
+		m.loop.call(func() {
+			switch q := &m.queue; {
+			case q.evaluation != e:
+			case !e.verdicts.Again && m.host.Clock.Cut() == cut: // else the key may have become free after a backup has read its owner
+				q.evaluated(m, e, done, nil, nil)
+			case e.intact < len(e.items) || !m.running():
+				q.evaluation = nil
+				m.loop.touch(m)
+			default:
+				m.applier.Do(e.run)
+			}
+		})
+	})
+}
+
+// postponed returns the error with which the leader refuses an item instead of answering it, or nil. A command that has found an index unavailable goes back
+// to its caller's node, which tries again. Timers, messages and transactions have their own ways to wait.
+func (e *evaluation) postponed(done *trial.Evaluation, item int) error {
+	if item >= done.Items {
+		return nil
+	}
+	err := done.Runs[done.Timers+item].Err
+	if it := &e.items[item]; !globalindex.IsUnavailable(err) || it.Kind != protocol.ItemCommand && protocol.KindOf(it) != protocol.RequestCommand {
+		return nil
+	}
+	return fmt.Errorf("group %q: %w", e.member.spec.Name, retryable.Errorf(retryable.ErrLocked, "%v", err))
+}
+
+// postpones reports whether postponed refuses any item.
+func (e *evaluation) postpones(done *trial.Evaluation) bool {
+	for i := 0; len(done.Runs) > 0 && i < done.Items; i++ {
+		if e.postponed(done, i) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// postpone refuses such items, and reports whether there were any. The evaluation must then be dropped.
+func (q *proposalQueue) postpone(e *evaluation, done *trial.Evaluation) bool {
+	if !e.postpones(done) {
+		return false
+	}
+	q.refuseSome(func(i int) error { return e.postponed(done, i) })
+	return true
+}
+
+// checkClaims finishes a trial whose calls take keys. If one is taken, the trial runs again.
+func (r *trialRun) checkClaims(grant ReadGrant, answer []byte) {
+	if r.verdicts == nil {
+		r.verdicts = new(globalindex.Verdicts)
+	}
+	grant.member.host.config.Indexes.Confirm(r.claims, r.verdicts, func() {
+		if r.verdicts.Again {
+			r.granted(grant, nil)
+		} else {
+			r.answer(grant.member, answer, nil)
+		}
+	})
+}

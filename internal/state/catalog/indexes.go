@@ -1,0 +1,90 @@
+package catalog
+
+import (
+	"cmp"
+	"maps"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+)
+
+// The records of global indexes are among the settings, see globalindex.Index.
+
+// SwapSetting changes a setting only if it still has a value. An empty value stands for none. Propose it only when all nodes know
+// feature.GlobalIndexes. Errors: ErrPhaseMoved, and those of SetSettings.
+type SwapSetting struct{ Key, Old, New string }
+
+func (s *SwapSetting) fields(c *coder) {
+	c.string(&s.Key, MaxName)
+	c.string(&s.Old, MaxSetting)
+	c.string(&s.New, MaxSetting)
+}
+
+func (s *SwapSetting) set() *SetSettings {
+	return &SetSettings{Settings: map[string]string{s.Key: s.New}}
+}
+
+func (s *SwapSetting) check() error {
+	return cmp.Or(s.set().check(), checkText("former value", s.Old, MaxSetting))
+}
+
+func (s *SwapSetting) apply(m *Machine, at moment) (func(*coder), error) {
+	if now := m.settings[s.Key]; now != s.Old && now != s.New {
+		return nil, refuse(ErrPhaseMoved, "setting %s was changed meanwhile", s.Key)
+	}
+	return s.set().apply(m, at)
+}
+
+// An indexView has the global indexes of one state of a copy, so that leaders can read them without its lock.
+type indexView struct {
+	machine  *Machine
+	next     ident.GroupID // the state knows all groups below
+	settings map[string]string
+	records  *globalindex.Records
+}
+
+// viewIndexes brings the view up to date. It returns nil if this node has no copy.
+func (l *Local) viewIndexes() *indexView {
+	m := l.Load()
+	if m == nil {
+		return nil
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	v, last := &indexView{machine: m, next: ident.GroupID(m.nextGroup)}, l.indexes.Load()
+	if last != nil && last.machine == m && maps.Equal(last.settings, m.settings) {
+		v.settings, v.records = last.settings, last.records
+	} else {
+		v.settings, v.records = maps.Clone(m.settings), globalindex.ReadRecords(m.id(), m.settings)
+	}
+	l.indexes.Store(v) // under the lock, so no older view can replace it
+	return v
+}
+
+// Indexes returns the global indexes in this node's copy, or nil if it has none.
+func (l *Local) Indexes() *globalindex.Records {
+	if v := l.viewIndexes(); v != nil {
+		return v.records
+	}
+	return nil
+}
+
+// RecentIndexes is Indexes without a lock. It may lack the changes of the entry that is being applied.
+func (l *Local) RecentIndexes() *globalindex.Records {
+	if v := l.indexes.Load(); v != nil && v.machine == l.Load() {
+		return v.records
+	}
+	return l.Indexes()
+}
+
+// IndexPolicy returns what an object must follow. It is nil if the copy is older than the group, because it may then lack an index that the group began with.
+func (l *Local) IndexPolicy(typeName string, g ident.GroupID) *globalindex.Policy {
+	v := l.indexes.Load()
+	if v == nil || v.machine != l.Load() || g >= v.next {
+		v = l.viewIndexes()
+	}
+	if v == nil || g >= v.next {
+		return nil
+	}
+	return v.records.Policy(typeName)
+}
