@@ -102,6 +102,7 @@ type OpenArgs struct {
 	Lease     bool
 	RTT       time.Duration
 	Keep      time.Duration // the window of the banks' history
+	Shops     *ShopBuild    // nil for a node without shops
 }
 
 // Memory limits a process. 0 means the default.
@@ -139,8 +140,12 @@ func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	if o.Keep != 0 {
 		bankType.KeepHistory(o.Keep)
 	}
+	all := types
+	if o.Shops != nil {
+		all = newShops(*o.Shops).types()
+	}
 	c.node, err = activate(c.ctx, "zone-"+o.Name, o.RTT, fleet.Config{
-		DataDir: o.Dir, Name: o.Name, Join: o.Join, Gossip: o.Gossip, Types: types, MemberMemory: c.limitMemory(o.Memory),
+		DataDir: o.Dir, Name: o.Name, Join: o.Join, Gossip: o.Gossip, Types: all, MemberMemory: c.limitMemory(o.Memory),
 		Registerer: elections, Admin: admin, Defaults: defaults,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})

@@ -35,6 +35,7 @@ type children struct {
 	lease    bool
 	rtt      time.Duration
 	keep     time.Duration
+	shops    *ShopBuild
 	used     int // groups
 }
 
@@ -45,7 +46,7 @@ func startChildren(ctx context.Context, o *options, progress io.Writer) (*childr
 	if err != nil {
 		return nil, fmt.Errorf("make a folder for the data: %w; see --dir", err)
 	}
-	c := &children{dir: dir, progress: progress, memory: o.memory, admin: o.admin, lease: o.Lease, rtt: o.RTT, keep: o.keep}
+	c := &children{dir: dir, progress: progress, memory: o.memory, admin: o.admin, lease: o.Lease, rtt: o.RTT, keep: o.keep, shops: o.shopBuild}
 	began := time.Now()
 	for i := range o.Processes {
 		name := fmt.Sprintf("n%d", i+1)
@@ -78,7 +79,7 @@ func (c *children) launch(ctx context.Context, name, dir string, join []string) 
 	p, err := c.spawn(name, dir)
 	if err == nil {
 		p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{
-			Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin, Lease: c.lease, RTT: c.rtt, Keep: c.keep,
+			Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin, Lease: c.lease, RTT: c.rtt, Keep: c.keep, Shops: c.shops,
 		})
 	}
 	return p, err

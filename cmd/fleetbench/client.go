@@ -63,14 +63,8 @@ func (c *child) Drive(o DriveArgs, r *Report) error {
 	}
 	d.idles = d.groups == 0
 	var wg sync.WaitGroup
-	switch {
-	case d.groups == 0: // this process leads no group, but its CPU time counts too
-	case o.Load.Rate > 0:
-		wg.Go(d.offer)
-	default:
-		for i := range o.Load.Clients {
-			wg.Go(func() { d.client(i) })
-		}
+	if !d.idles { // otherwise this process leads no group, but its CPU time counts too
+		d.start(&wg)
 	}
 	defer wg.Wait()
 	defer d.stop.Store(true)
@@ -145,6 +139,17 @@ type drive struct {
 	load   load
 	burst  *burst // nil without a base rate
 	stop   atomic.Bool
+}
+
+// start starts the clients, which run until stop is set.
+func (d *drive) start(clients *sync.WaitGroup) {
+	if d.load.Rate > 0 {
+		clients.Go(d.offer)
+		return
+	}
+	for i := range d.load.Clients {
+		clients.Go(func() { d.client(i) })
+	}
 }
 
 // client sends a call, waits for the answer, and sends the next call.

@@ -17,6 +17,7 @@
 //	fleetbench churn      what clients notice while nodes join, drain, die and return, and how soon the fleet is balanced
 //	fleetbench rows       updates, reads and inserts of rows in tables, through package client
 //	fleetbench sql        fleetctl import and fleetctl sql, beside PostgreSQL
+//	fleetbench indexes    writes, lookups, pages and lag with global indexes, and how fast they are built
 //	fleetbench postgres   the rates of three PostgreSQL processes on the same machine
 //	fleetbench compare    two commits on a short set of loads
 //	fleetbench report     runs the commands of docs/performance.md, and writes their figures into it
@@ -65,7 +66,7 @@ func newRoot() *cobra.Command {
 		newLoadCommand("read", "Measure linearizable queries"),
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
-		newCompareCommand(), newSQLCommand(),
+		newCompareCommand(), newSQLCommand(), newIndexesCommand(),
 	)
 	return root
 }

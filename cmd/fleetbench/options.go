@@ -24,6 +24,7 @@ type options struct {
 	memory    Memory
 	admin     bool          // the nodes serve the admin API
 	keep      time.Duration // the window of the banks' history
+	shopBuild *ShopBuild
 }
 
 func (o *options) flags(c *cobra.Command, groups int) {

@@ -137,12 +137,15 @@ func (b *rowsBench) run(ctx context.Context, progress io.Writer) error {
 
 func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Caller, name string, clients int, m Measured) (rowsRate, error) {
 	call := rowLoads[name]
-	d := drive{groups: historyObjects, name: groupName, load: load{Target: "random"}}
+	d := drive{groups: historyObjects, name: groupName, load: load{Target: "random", Clients: clients}}
 	d.call = func(ctx context.Context, history string) error { return call(ctx, remote, history, b.bankTable) }
+	return c.driveFromHere(ctx, &d, m)
+}
+
+// driveFromHere runs the callers in this process, and measures what they and the nodes use.
+func (c *children) driveFromHere(ctx context.Context, d *drive, m Measured) (rowsRate, error) {
 	var callers, meters sync.WaitGroup
-	for i := range clients {
-		callers.Go(func() { d.client(i) })
-	}
+	d.start(&callers)
 	var own Report
 	var ended error
 	meters.Go(func() { ended = d.measure(ctx, Measured{Warmup: m.Warmup, Duration: m.Duration}, &own) })
@@ -157,7 +160,7 @@ func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Calle
 	}
 	var all histogram
 	all.addSparse(own.Latencies)
-	rate := rowsRate{OpsPerS: float64(all.total()) / own.Seconds, Clients: clients, P50: all.quantile(.5), P99: all.quantile(.99)}
+	rate := rowsRate{OpsPerS: float64(all.total()) / own.Seconds, Clients: d.load.Clients, P50: all.quantile(.5), P99: all.quantile(.99)}
 	for _, r := range nodes {
 		own.CPUSeconds, rate.RSS = own.CPUSeconds+r.CPUSeconds, rate.RSS+r.Usage.RSS>>20
 	}

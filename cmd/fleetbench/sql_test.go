@@ -9,7 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-func TestSQL(t *testing.T) {
+func buildFleetctl(t *testing.T) string {
 	integration.Only(t)
 	fleetctl := filepath.Join(os.Getenv("RAFTFLEET_PROGRAMS"), "fleetctl")
 	if !filepath.IsAbs(fleetctl) {
@@ -18,6 +18,10 @@ func TestSQL(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	r := bench(t, "sql", "--rows", "96", "--postgres=false", "--fleetctl", fleetctl)
+	return fleetctl
+}
+
+func TestSQL(t *testing.T) {
+	r := bench(t, "sql", "--rows", "96", "--postgres=false", "--fleetctl", buildFleetctl(t))
 	positive(t, r, "import_s", "sum_s", "group_by_s", "p99_alone_ms", "p99_during_scan_ms", "fleetctl_peak_mb")
 }
