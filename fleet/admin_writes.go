@@ -60,6 +60,13 @@ func (n adminNode) Writes() []httpapi.Binding {
 			return httpapi.SkipAnswer{Items: 1}, n.SkipItem(ctx, which)
 		}),
 
+		httpapi.RebuildIndex.Runs(func(ctx context.Context, typeName string, b httpapi.RebuildIndexBody) error {
+			return n.RebuildIndex(ctx, typeName, b.Index, b.Shards)
+		}),
+		httpapi.DropIndex.Runs(func(ctx context.Context, typeName string, b httpapi.IndexBody) error {
+			return n.DropIndex(ctx, typeName, b.Index)
+		}),
+
 		httpapi.Pause.Runs(func(ctx context.Context, _ string, b httpapi.PauseBody) error { return n.Pause(ctx, b.By, b.Reason) }),
 		httpapi.Resume.Runs(func(ctx context.Context, _ string, b httpapi.ResumeBody) error { return n.Resume(ctx, b.By) }),
 		httpapi.SetLimits.Runs(func(ctx context.Context, _ string, b httpapi.LimitsBody) error { return n.SetLimits(ctx, b.Values) }),

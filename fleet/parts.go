@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/contents"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/admin/statejson"
 	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
@@ -112,7 +113,7 @@ func (n *Node) tie() {
 	// The host hands its messages to the courier, which posts them through the router.
 	n.poster.Parts = poster.Parts{Calls: &n.host.Calls, Clock: &n.host.Clock, Router: n.router, Control: n.control, Indexes: n.indexes}
 	// The host confirms claims through the indexes, whose shards are groups that it hosts.
-	n.indexes.Parts = indexes.Parts{Log: n.log, Rand: n.rand, Router: n.router, Control: n.control, Effects: n.host.Effects, Events: n.events, Types: n.types}
+	n.indexes.Parts = indexes.Parts{Log: n.log, Rand: n.rand, Router: n.router, Control: n.control, Effects: n.host.Effects, Events: n.events, Types: n.types, ShowValue: statejson.Value}
 	// The wire needs its handler when it is created, and most parts need the wire.
 	n.server.Parts = serve.Parts{
 		Deliver: n.host.Messages, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock,
@@ -130,7 +131,7 @@ func (n *Node) tie() {
 		Store: n.store, Wal: n.wal, Wire: n.wire,
 		Directory: &n.host.Directory, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions, EffectRunner: n.host.Effects,
 		Client: n.client, Peers: n.peers, Catalog: n.catalog, Router: n.router,
-		Members: n.members, Courier: n.courier, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
+		Members: n.members, Courier: n.courier, Indexes: n.indexes, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
 		NodeProblems: func() []view.Problem {
 			return slices.Concat(n.certificates.Problems(), n.reloadProblems(), n.settingProblems(), n.backupProblems(), n.inspector.RestoreProblems())
 		}, Planning: scheduler.NewLock(), Refusals: &n.refusals, Conflicts: &n.metrics.Conflicts, Outcomes: &n.outcomes.Tally, EraseProgress: n.eraser.Progress,

@@ -218,13 +218,6 @@ func (x *GlobalIndexOf[K, R]) declare() *globalindex.Declared {
 		_, keys, err := x.decode(b)
 		return keys, err
 	}
-	d.RowToJSON = func(b []byte) ([]byte, error) {
-		row, _, err := x.decode(b)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(&row)
-	}
 	return d
 }
 

@@ -103,6 +103,7 @@ func newRoot(a *app) *cobra.Command {
 		parent("node", "Inspect and change nodes", newNodeList(a), newNodeShow(a), newNodeDrain(a), newNodeUndrain(a), newNodeScrub(a), newNodeForget(a),
 			newNodeCheck(a), newNodeWait(a)),
 		parent("group", "Inspect and change groups", newGroupList(a), newGroupShow(a), newGroupMembers(a), newGroupState(a), newGroupRows(a), newGroupConfig(a), newGroupAdd(a), newGroupScale(a), newGroupPlace(a), newGroupRemove(a), newGroupTransfer(a), newGroupRecover(a), newGroupSkip(a), newGroupRelease(a)),
+		parent("index", "Inspect, verify and rebuild global indexes", newIndex(a)...),
 		parent("effect", "Inspect, retry and cancel pending effects", newEffectList(a), newEffectRetry(a), newEffectCancel(a), newEffectSkip(a)),
 		parent("timer", "List and cancel timers of a group", newTimerList(a), newTimerCancel(a)),
 		parent("message", "Inspect and cancel messages between groups", newMessageList(a), newMessageCancel(a)),

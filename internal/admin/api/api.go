@@ -42,6 +42,7 @@ const (
 	Messages      Of[view.Messages]       = "GET /v1/messages?group&limit"
 	History       Of[[]view.Event]        = "GET /v1/history?group&limit"
 	Archives      Of[[]view.Archive]      = "GET /v1/archives"
+	Indexes       Of[[]view.GlobalIndex]  = "GET /v1/indexes"
 	Balance       Of[view.Balance]        = "GET /v1/balance"
 	Plan          Of[[]view.PlannedMove]  = "GET /v1/balance/plan?limit"
 	Moves         Of[[]view.Move]         = "GET /v1/balance/moves?limit"

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
@@ -56,6 +57,7 @@ type Inspector struct {
 	Router       *router.Router
 	Members      *replicastatus.Members
 	Courier      *coordinator.Courier
+	Indexes      *indexes.Service
 
 	Reconciler *reconcile.Reconciler
 	Bootstrap  *bootstrap.Bootstrap
@@ -120,6 +122,7 @@ func (in *Inspector) Questions() api.Answers {
 	fromCatalog(in, a, api.Messages, in.messages)
 	fromCatalog(in, a, api.History, in.history)
 	fromCatalog(in, a, api.Archives, in.archives)
+	fromCatalog(in, a, api.Indexes, in.indexes)
 	fromCatalog(in, a, api.Balance, in.balance)
 	fromCatalog(in, a, api.Plan, oneByOne(in, in.plan))
 	fromCatalog(in, a, api.Moves, in.moves)

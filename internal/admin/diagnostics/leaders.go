@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -28,6 +29,7 @@ type report struct {
 	Failing    effects.Causes        `msgpack:",omitempty"` // why effects keep failing, so that one problem can stand for all nodes
 	Calls      []failurerate.Failing `msgpack:",omitempty"` // the groups whose calls fail there
 	Setup      setup
+	Lags       map[string]time.Duration `msgpack:",omitempty"` // of the global indexes, by type
 }
 
 // Report answers rpc.OpReport, for one group or, if the name is empty, for the whole node.
@@ -49,7 +51,7 @@ func (in *Inspector) report() report {
 		}
 	}
 	slices.Sort(r.Leaderless)
-	r.Calls, r.Setup = in.Outcomes.Failing(), in.setup()
+	r.Calls, r.Setup, r.Lags = in.Outcomes.Failing(), in.setup(), in.Indexes.Lags()
 	return r
 }
 

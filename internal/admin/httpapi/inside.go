@@ -37,6 +37,7 @@ func (s *Server) addInside(add func(route string, e endpoint) *path) {
 	s.addTables(add, state.slots)
 	s.addScans(add)
 	s.addHistories(add, state.slots)
+	s.addIndexes(add, state.slots)
 	add(routeConfig, s.groupConfig)
 	names := add(routeNames, s.groupNames)
 	names.narrows, names.slots = true, s.calls // they wait if the catalog has no leader

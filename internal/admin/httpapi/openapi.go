@@ -86,6 +86,12 @@ var descriptions = []description{
 	{routeBeginRewind, nil, "start to put objects back to a time; needs the role edit or all", reflect.TypeFor[view.RewindOptions](), reflect.TypeFor[view.Rewind]()},
 	{routeCancelRewind, nil, "stop a rewind, whose rewound objects stay so; needs the role edit or all", reflect.TypeFor[CancelRewindBody](), reflect.TypeFor[struct{}]()},
 
+	asks(api.Indexes, "the global indexes, with their states, sizes and lag"),
+	{routeIndexRows, []string{"index", "key", "limit"}, "the first rows with a key in a global index; needs the role state or all", nil, reflect.TypeFor[view.IndexRows]()},
+	{routeIndexDuplicates, []string{"index", "limit"}, "the rows that share a key in a unique global index; needs the role state or all", nil, reflect.TypeFor[view.IndexRows]()},
+	{routeVerifyIndex, nil, "compare a global index with its rows; needs the role state or all", reflect.TypeFor[IndexBody](), reflect.TypeFor[view.IndexCheck]()},
+	{routeAwaitIndex, nil, "wait until a global index is ready and has caught up; needs the role state or all", reflect.TypeFor[IndexBody](), reflect.TypeFor[struct{}]()},
+
 	asks(api.Balance, "the state of balancing"),
 	asks(api.Plan, "moves that have not started"),
 	asks(api.Moves, "groups that move, the oldest first"),

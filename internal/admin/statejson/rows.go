@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Tables describes tables. Without withData it leaves out what may quote keys or rows.
@@ -57,6 +58,18 @@ func Row(of *tables.Info, declared *tables.Table, stored tables.StoredRow) view.
 	now, note := rowJSON(declared, now)
 	v.Value, v.Note = fmt.Appendf(nil, `{"old":%s,"new":%s}`, old, now), cmp.Or(note, oldNote)
 	return v
+}
+
+// Value shows a stored row of a type's table, or its state if the table is empty. A note says why the value is not as the program sees it.
+func Value(t group.Type, table string, stored []byte) (value []byte, note string) {
+	if table != "" {
+		return rowJSON(typedef.Of(t).Tables().Table(table), stored)
+	}
+	v, err := Show(t, stored)
+	if err != nil {
+		return nil, err.Error()
+	}
+	return v.State, v.Note
 }
 
 // A row may have jsonSlack bytes of JSON, and jsonGrowth more for each stored one. So a page stays near MaxJSON at worst.

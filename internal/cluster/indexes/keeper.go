@@ -23,8 +23,8 @@ import (
 const (
 	// lookEvery is how often a keeper looks at its index. It waits retryAfter after a failure.
 	lookEvery, retryAfter = 250 * time.Millisecond, time.Second
-	// inspectEvery is how often it asks the shards for their sizes and contests.
-	inspectEvery = 10 * time.Second
+	// inspectEvery is how often it asks the shards for their sizes and contests, and recountEvery how often while there are duplicates.
+	inspectEvery, recountEvery = 10 * time.Second, time.Second
 	// A sweep for ended objects rests for at least sweepEvery, and sweepRest times as long as it has taken.
 	sweepEvery, sweepRest = 5 * time.Second, 20
 	// orphanAge is the age from which a shard that no layout has is removed. A keeper creates shards before it records their layout.
@@ -121,6 +121,7 @@ type keeper struct {
 }
 
 func (k *keeper) run(ctx context.Context) {
+	defer k.stalls.note(k.name, time.Time{}, nil)
 	for current := false; k.leads(); {
 		var worked bool
 		var err error
@@ -136,6 +137,7 @@ func (k *keeper) run(ctx context.Context) {
 			}
 			worked, err = k.advance(ctx, c, x, &p)
 		}
+		k.stalls.note(k.name, k.Exec.Now(), err)
 		pause := lookEvery
 		if err != nil && !errors.Is(err, catalog.ErrPhaseMoved) {
 			k.Log.Debug("work on a global index has failed, and is tried again", "type", k.typeName, "index", k.index, "error", err)

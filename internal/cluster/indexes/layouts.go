@@ -108,7 +108,9 @@ func (k *keeper) build(ctx context.Context, t target) error {
 	}
 	names := namesOf(c, t.Type, group.Filter{After: t.layout.Cursor}, visitedObjects)
 	if len(names) > 0 {
-		err = k.sendAll(ctx, t.Type, names, true)
+		if err = k.sendAll(ctx, t.Type, names, true); err == nil && t.Repair {
+			err = k.repair(ctx, t.Index, names)
+		}
 	} else if k.loaded { // such an object may have got its name after the cursor had passed
 		err = errors.New("objects are being restored or recovered")
 	}
@@ -127,13 +129,16 @@ func (k *keeper) build(ctx context.Context, t target) error {
 
 // finish lets readers use a layout that has all rows, unless the index has never been free of duplicates. It retires the older layouts.
 func (k *keeper) finish(ctx context.Context, t target) error {
-	stage := globalindex.Ready
-	if t.Unique && !t.Proven {
-		found, open, err := k.duplicates(ctx, t, 1)
-		if err != nil {
+	stage, duplicates := globalindex.Ready, 0
+	if t.Unique {
+		if t.layout.Duplicates > 0 && !k.inspects(recountEvery) {
+			return nil
+		}
+		found, open, err := k.duplicates(ctx, t, contestsAtOnce)
+		if err != nil && !t.Proven {
 			return err
 		}
-		if len(found)+open > 0 {
+		if duplicates = len(found); duplicates+open > 0 && !t.Proven {
 			stage = globalindex.Filled
 		}
 	}
@@ -141,7 +146,8 @@ func (k *keeper) finish(ctx context.Context, t target) error {
 		for i := range x.Layouts {
 			x.Layouts[i].Stage = globalindex.Retired
 		}
-		*l = globalindex.Layout{ID: l.ID, Shards: l.Shards, Below: l.Below, Stage: stage}
+		*l = globalindex.Layout{ID: l.ID, Shards: l.Shards, Below: l.Below, Stage: stage, Duplicates: duplicates}
+		x.Repair = x.Repair && x.Rebuild
 		if stage == globalindex.Ready {
 			x.Enforced, x.Proven = x.Unique, x.Unique
 		}
@@ -152,13 +158,25 @@ func (k *keeper) finish(ctx context.Context, t target) error {
 	return err
 }
 
-// inspect ends the contests that are over, and asks for more shards if these are large.
-func (k *keeper) inspect(ctx context.Context, t target) error {
+// inspects reports whether the last look at the shards is so old that the keeper looks again now.
+func (k *keeper) inspects(every time.Duration) bool {
 	now := k.Exec.Monotonic()
-	if k.inspected != 0 && time.Duration(now-k.inspected) < inspectEvery {
+	due := k.inspected == 0 || time.Duration(now-k.inspected) >= every
+	if due {
+		k.inspected = now
+	}
+	return due
+}
+
+// inspect ends the contests that are over, records how many are duplicates, and asks for more shards if these are large.
+func (k *keeper) inspect(ctx context.Context, t target) error {
+	every := inspectEvery
+	if t.layout.Duplicates > 0 {
+		every = recountEvery
+	}
+	if !k.inspects(every) {
 		return nil
 	}
-	k.inspected = now
 	ctx, cancel := k.Router.WithTimeout(ctx)
 	defer cancel()
 	size, err := k.sizeOf(ctx, t)
@@ -167,10 +185,14 @@ func (k *keeper) inspect(ctx context.Context, t target) error {
 			x.Shards, x.Rebuild = min(2*l.Shards, globalindex.MaxShards), true
 		})
 	}
+	var found []Duplicate
 	if err == nil && len(size.Contests) > 0 {
-		_, _, err = k.duplicates(ctx, t, contestsAtOnce)
+		found, _, err = k.duplicates(ctx, t, contestsAtOnce)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return k.change(ctx, t, func(_ *globalindex.Index, l *globalindex.Layout) { l.Duplicates = len(found) })
 }
 
 // sizeOf adds up the shards of a layout. The result has one contest of each shard that has any.

@@ -8,6 +8,8 @@
 //	prune.go       removing the entries of rows that are gone
 //	duplicates.go  keys that several rows have
 //	keeper.go      what the catalog's leader does; declare.go follows the builds, and layouts.go builds and removes layouts
+//	status.go      the state of indexes, for operators; show.go has their keys and rows
+//	operate.go     rebuilding, dropping and awaiting an index; verify.go compares it with its rows
 package indexes
 
 import (
@@ -37,6 +39,7 @@ type Service struct {
 
 	outages outages
 	litter  litter
+	stalls  stalls
 }
 
 // Parts are the parts of a node that are built after its host.
@@ -48,6 +51,8 @@ type Parts struct {
 	Effects *effects.Runner
 	Events  *events.Log
 	Types   map[string]group.Type
+	// ShowValue returns a stored row as JSON, or a state if the table is empty.
+	ShowValue func(t group.Type, table string, stored []byte) (value []byte, note string)
 }
 
 // Start begins the work in the background.

@@ -5,7 +5,7 @@
 //	record.go       what the catalog records, and the part of it that objects follow
 //	entry.go        entries, and the stamps that order their changes
 //	claims.go       the keys that an evaluation takes, and the verdicts on them
-//	inquiry.go      what a node asks an object
+//	inquiry.go      what a node asks an object; audit.go serves an operator's check
 //	read.go         what a caller asks a node
 package globalindex
 
@@ -54,9 +54,8 @@ type Declared struct {
 	Spec
 	// KeysOf returns the keys of an encoded row or state. It does not panic.
 	KeysOf func(row []byte) (tables.KeySet, error)
-	// KeyFromJSON and RowToJSON are for operators.
+	// KeyFromJSON is for operators.
 	KeyFromJSON func(text []byte) ([]byte, error)
-	RowToJSON   func(row []byte) ([]byte, error)
 }
 
 // Of returns the indexes of a type in this build. d may be nil.

@@ -11,6 +11,7 @@ import (
 type Inquiry struct {
 	Probe *Probe `msgpack:"p,omitempty"` // answered with a Probed
 	Fetch bool   `msgpack:"f,omitempty"` // only in a query; answered with a Batch
+	Audit *Audit `msgpack:"a,omitempty"` // only in a query
 	Step  *Step  `msgpack:"s,omitempty"` // only in a request
 }
 
@@ -66,6 +67,7 @@ type Step struct {
 	Policy []byte `msgpack:"p"` // may be empty
 	Queue  []byte `msgpack:"q"` // the key of the last change that was sent
 	Pass   *Pass  `msgpack:"s,omitempty"`
+	Repair string `msgpack:"r,omitempty"` // a unique index for which the object makes its own entries anew
 }
 
 // A Pass moves the scan of an index's rows forward, if that is still where it was.

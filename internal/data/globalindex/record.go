@@ -36,6 +36,8 @@ type Index struct {
 	// Shards is how many the next layout gets. Rebuild asks for that layout now.
 	Shards  int  `json:"shards"`
 	Rebuild bool `json:"rebuild,omitempty"`
+	// Repair makes the build of that layout also check the own entries of each object.
+	Repair bool `json:"repair,omitempty"`
 	// Seen is the lowest ID of a group that may have begun with rows which are not indexed yet.
 	Seen    ident.GroupID `json:"seen,omitempty"`
 	Layouts []Layout      `json:"layouts,omitempty"` // the oldest first
@@ -47,6 +49,8 @@ type Layout struct {
 	Shards int           `json:"shards"`
 	Below  ident.GroupID `json:"below"` // the IDs of its shards are lower. A group with the name of one and a higher ID may lack entries
 	Stage  Stage         `json:"stage"`
+	// Duplicates is how many keys with several rows the keeper has last found. It stops counting at a limit.
+	Duplicates int `json:"duplicates,omitempty"`
 
 	// These describe the progress of Building.
 	Cursor string `json:"cursor,omitempty"` // the last object that is indexed

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -24,6 +25,7 @@ var apiKinds = []struct {
 	{group.ErrNoGroup, httpapi.KindNotFound, "see fleetctl group ls"},
 	{catalog.ErrNoNode, httpapi.KindNotFound, "see fleetctl node ls"},
 	{catalog.ErrNoArchive, httpapi.KindNotFound, "see fleetctl archive ls"},
+	{indexes.ErrNoIndex, httpapi.KindNotFound, "see fleetctl index ls"},
 	{group.ErrUnknownOperation, httpapi.KindNotFound, ""},
 	{group.ErrUnknownType, httpapi.KindNotFound, ""},
 	{catalog.ErrGroupExists, httpapi.KindExists, ""},
@@ -49,6 +51,7 @@ var apiKinds = []struct {
 	{applier.ErrTransferring, httpapi.KindUnavailable, ""},
 	{engine.ErrStopped, httpapi.KindUnavailable, ""},
 	{group.ErrNoMember, httpapi.KindUnavailable, ""},
+	{group.ErrIndexNotReady, httpapi.KindUnavailable, "see fleetctl index ls"},
 }
 
 // APIError returns err as the admin API reports it. An error that is in no table stays as it is.

@@ -59,6 +59,8 @@ type Backend interface {
 	SessionCommand(ctx context.Context, q *callstream.Request) (result []byte, renew bool, err error)
 	Transact(ctx context.Context, q *callstream.Request) ([]byte, error)
 
+	httpapi.Indexer
+
 	// AwaitFleet waits briefly until the node knows its fleet.
 	AwaitFleet(ctx context.Context) error
 	Router() *router.Router

@@ -86,6 +86,9 @@ func (n *Node) Questions() api.Answers {
 		return atMost(out, about.Limit), nil
 	})
 	answer(n, a, "Archives", api.Archives, func(api.About) ([]view.Archive, error) { return slices.Clone(n.Kept), nil })
+	answer(n, a, "Indexes", api.Indexes, func(api.About) ([]view.GlobalIndex, error) {
+		return []view.GlobalIndex{{Type: "kv", Name: "email", Table: "users", Unique: true, State: view.IndexReady, Declared: []string{"a"}, Shards: 4, Entries: 2, Bytes: 120}}, nil
+	})
 	answer(n, a, "Balance", api.Balance, func(api.About) (view.Balance, error) {
 		if len(n.Balancing.Next) > 0 {
 			v := n.Balancing.Next[0]

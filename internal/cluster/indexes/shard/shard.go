@@ -155,10 +155,11 @@ func (w *writer) settle(seen Contest) error {
 
 // A Range selects entries.
 type Range struct {
-	Below  ident.GroupID     `msgpack:"b"`
-	Keys   [][]byte          `msgpack:"k,omitempty"` // all entries of these
-	Span   *globalindex.Span `msgpack:"s,omitempty"` // or the first ones in this
-	Prefix string            `msgpack:"p,omitempty"` // of the objects in a Span
+	Below  ident.GroupID       `msgpack:"b"`
+	Keys   [][]byte            `msgpack:"k,omitempty"` // all entries of these
+	Places []globalindex.Place `msgpack:"e,omitempty"` // or exactly these
+	Span   *globalindex.Span   `msgpack:"s,omitempty"` // or the first ones in this
+	Prefix string              `msgpack:"p,omitempty"` // of the objects in a Span
 }
 
 // Entries answer a Range.
@@ -179,6 +180,13 @@ func scan(meta group.Meta, _ *State, r Range) (found Entries, err error) {
 			if err != nil {
 				return found, err
 			}
+			found.Entries = append(found.Entries, e)
+		}
+	}
+	for _, place := range r.Places {
+		if e, has, err := entries.In(meta).Get(place); err != nil {
+			return found, err
+		} else if has {
 			found.Entries = append(found.Entries, e)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
-	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -21,6 +20,12 @@ func Answer(s *trial.State, inquiry []byte) ([]byte, error) {
 	switch {
 	case err == nil && q.Probe != nil:
 		return globalindex.ProbedFormat.Append(make([]byte, 0, 256), committed(s).probeWithProof(q.Probe)), nil
+	case err == nil && q.Audit != nil:
+		a, err := committed(s).audit(q.Audit)
+		if err != nil {
+			return nil, err
+		}
+		return globalindex.AuditedFormat.Append(nil, a), nil
 	case err != nil || !q.Fetch:
 		return nil, protocol.ErrBadRequest
 	}
@@ -96,10 +101,8 @@ func (v *view) mayGet(index string, key []byte) bool {
 
 func (v *view) probe(p *globalindex.Probe) (a globalindex.Probed) {
 	x := p.Shape
-	if v.Ledger.Frozen() {
-		if r := history.Read(v.rows); r != nil && r.Rewind.Runs() {
-			return globalindex.Probed{Behind: true}
-		}
+	if v.Ledger.Frozen() && v.rewinds() {
+		return globalindex.Probed{Behind: true}
 	}
 	if v.empty(x) {
 		return globalindex.Probed{Found: make([]globalindex.Finding, len(p.Places))}

@@ -219,6 +219,9 @@ func (s *Stage) step(step *globalindex.Step) (a protocol.Answer, err error) {
 	if d.State.Ledger.Dormant() || d.Ended() {
 		return a, nil
 	}
+	if x := s.policy.Find(step.Repair); x != nil && x.Unique {
+		s.beginPass(*x, true)
+	}
 	moved := s.forget(step.Queue) > 0
 	if p := step.Pass; p != nil && s.advance(p) {
 		moved = true

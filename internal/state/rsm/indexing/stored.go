@@ -6,6 +6,7 @@
 //	changes.go  what happens when a row or the state changes
 //	pass.go     indexing the rows that exist
 //	probe.go    which entries have rows
+//	audit.go    which entries the rows should have
 //	batch.go    what the indexes have not got yet
 package indexing
 
