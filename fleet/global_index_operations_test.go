@@ -1,0 +1,183 @@
+package fleet_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+)
+
+// An indexOperator works with the indexes of clubs through a node.
+type indexOperator struct {
+	clubRig
+	n *fleet.Node
+}
+
+func operateClubs(t *testing.T, c *clubs, n *fleet.Node) indexOperator {
+	return indexOperator{clubRig{t, c, t.Context(), n}, n}
+}
+
+func (o indexOperator) listed(index string) view.GlobalIndex {
+	o.Helper()
+	all, err := o.n.Indexes(o.ctx)
+	o.must(err)
+	for _, x := range all {
+		if x.Name == index {
+			return x
+		}
+	}
+	return view.GlobalIndex{}
+}
+
+func (o indexOperator) awaits(indexes ...string) {
+	o.Helper()
+	ctx, cancel := context.WithTimeout(o.ctx, time.Minute)
+	defer cancel()
+	for _, index := range indexes {
+		o.must(o.n.AwaitIndex(ctx, "club", index))
+	}
+}
+
+func (o indexOperator) verifies(index, want string) view.IndexCheck {
+	o.Helper()
+	check, err := o.n.VerifyIndex(o.ctx, "club", index)
+	o.must(err)
+	var faults []string
+	for _, f := range check.Faults {
+		faults = append(faults, fmt.Sprint(f.Kind, " ", f.Key, " ", f.Object, "/", f.RowKey))
+	}
+	if got := strings.Join(faults, "; "); got != want || check.OK() != (want == "") {
+		o.Fatalf("index %s: %+v has the faults %q, want %q", index, check, got, want)
+	}
+	return check
+}
+
+// loses takes the entries of an object out of the shards of an index, as a bug would.
+func (o indexOperator) loses(index, object string) {
+	o.Helper()
+	for _, name := range shardsOf(o.clubRig, o.n) {
+		if strings.Contains(name, "/"+index+"/") {
+			found, err := shard.Scan.Call(o.ctx, o.n, name, shard.Range{Below: math.MaxInt64, Span: &globalindex.Span{Limit: 100}, Prefix: object})
+			o.must(err)
+			_, err = shard.Prune.Call(o.ctx, o.n, name, shard.Changes{Below: math.MaxInt64, Remove: found.Entries})
+			o.must(err)
+		}
+	}
+}
+
+func TestVerifyFindsLostEntriesAndRebuildRepairsThem(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs().indexed()
+		o := operateClubs(t, c, fleettest.Start(t, 3, c).Node(1))
+		o.awaits("email", "age", "slug")
+		o.joins("a", clubMember{1, "ann", 30}, nil)
+		o.joins("b", clubMember{2, "bob", 30}, nil)
+		if check := o.verifies("age", ""); check.Objects != 2 || check.Keys != 2 || check.Entries != 2 {
+			t.Fatalf("%+v", check)
+		}
+		o.loses("age", "a")
+		o.loses("email", "a")
+		o.joins("b", clubMember{3, "ann", 31}, nil)
+		o.verifies("age", "missing 30 a/1")
+		o.verifies("email", `missing "ann" a/1`)
+
+		o.must(errors.Join(o.n.RebuildIndex(o.ctx, "club", "age", 2), o.n.RebuildIndex(o.ctx, "club", "email", 0)))
+		o.awaits("age")
+		o.verifies("age", "")
+		if x := o.listed("age"); x.State != view.IndexReady || x.Shards != 2 || x.Entries != 3 || len(x.Declared) != 3 {
+			t.Fatalf("%+v", x)
+		}
+		o.eventually("the duplicate is listed", func() bool { return o.listed("email").State == view.IndexDuplicates })
+		o.verifies("email", `duplicate "ann" a/1; duplicate "ann" b/3`)
+		o.joins("b", clubMember{3, "cy", 31}, nil)
+		o.awaits("email")
+		o.verifies("email", "")
+	})
+}
+
+func TestRebuildRepairsKeysThatHaveChangedUnnoticed(t *testing.T) {
+	build := func(of string) *clubs {
+		c := newClubs()
+		c.byEmail = group.GlobalIndex(c.members, "email", func(m clubMember) string { return strings.Replace(m.Email, "annabel", of, 1) }).Unique()
+		return c
+	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		old, next := build("annabel"), build("ann")
+		f := fleettest.Start(t, 1, old)
+		operateClubs(t, old, f.Node(0)).joins("a", clubMember{1, "annabel", 30}, nil)
+		f.Deploy(0, next)
+		o := operateClubs(t, next, f.Node(0))
+		o.awaits("email")
+		o.verifies("email", `mismatched "ann" a/1; mismatched "annabel" a/1; missing "ann" a/1`)
+		o.must(o.n.RebuildIndex(o.ctx, "club", "email", 0))
+		o.awaits("email")
+		if check := o.verifies("email", ""); check.Entries != 1 {
+			t.Fatalf("%+v", check)
+		}
+		o.joins("b", clubMember{1, "ann", 30}, group.ErrDuplicate)
+	})
+}
+
+func TestVerifyIsNotMisledByConcurrentWrites(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs().indexed()
+		f := fleettest.Start(t, 3, c)
+		o := operateClubs(t, c, f.Node(0))
+		o.awaits("email", "age")
+		var writers sync.WaitGroup
+		for w := range 3 {
+			writers.Go(func() {
+				for i := range 100 { // keys come and go, and move between objects
+					object := fmt.Sprint("o", w)
+					_, err := c.put.Call(o.ctx, f.Node(w), object, clubMember{i % 2, fmt.Sprint(i % 5), i % 3})
+					if err == nil && i%4 == 0 {
+						_, err = c.byAge.Including(object).Page(o.ctx, f.Node(w), "", 1)
+					}
+					if err != nil && !errors.Is(err, group.ErrDuplicate) {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		defer writers.Wait()
+		for range 25 {
+			o.verifies("email", "")
+			o.verifies("age", "")
+		}
+	})
+}
+
+func TestAnOperatorDropsAnIndexAfterARollback(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		c, old := newClubs().indexed(), newClubs()
+		f := fleettest.Start(t, 1, c)
+		o := operateClubs(t, c, f.Node(0))
+		o.joins("a", clubMember{1, "ann", 30}, nil)
+		o.awaits("email", "slug")
+		if err := o.n.DropIndex(o.ctx, "club", "email"); !errors.Is(err, fleet.ErrRefused) {
+			t.Fatalf("while all nodes declare it: %v", err)
+		}
+		f.Deploy(0, old)
+		o = operateClubs(t, old, f.Node(0))
+		o.joins("a", clubMember{2, "ann", 30}, group.ErrStateMismatch)
+		if err := o.n.RebuildIndex(o.ctx, "club", "email", 0); !errors.Is(err, fleet.ErrRefused) {
+			t.Fatalf("a rebuild without the key function: %v", err)
+		}
+		o.must(errors.Join(o.n.DropIndex(o.ctx, "club", "email"), o.n.DropIndex(o.ctx, "club", "slug")))
+		o.joins("a", clubMember{2, "ann", 30}, nil)
+		if err := o.n.AwaitIndex(o.ctx, "club", "email"); !errors.Is(err, group.ErrInvalidArgument) {
+			t.Fatalf("a wait for a dropped index: %v", err)
+		}
+	})
+}
