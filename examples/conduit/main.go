@@ -8,21 +8,18 @@
 // with -data, -http, -gossip and -join, as examples/rooms shows. Give each process an -admin address too, and fleetctl can query, export and
 // back up the data. Put a proxy in front for TLS and CORS, and to limit the rate of logins.
 //
-// Begin reading at site.go. The tables and operations are in users.go, articles.go and lists.go, and web.go has the routes.
+// Each user is an object with sessions and follows (users.go), and each article is an object with comments and favorites (articles.go). Global
+// indexes do the rest: unique ones keep names, e-mail addresses and slugs apart and find their objects, and others list articles (lists.go).
+// web.go has the routes, and serve.go the calls behind them.
 //
 // # How far it scales
 //
-// All data is in one object, because the API lists articles across all authors, and because indexes and unique constraints cover one object.
-// So each request is one atomic step, as in a database with one primary. More processes add availability and capacity for hashing passwords,
-// but not for writes: the object runs one command at a time, on one core, and its leader answers the queries. Its tables can grow to 10 GiB,
-// or to 64 GiB with MaxTableBytes. That is a million articles of 5 KB each, with their comments.
+// No object takes part in all writes, so more processes take more of them. The price is that a list is no snapshot, and may miss an article for
+// a moment after it is published. Users always see their own articles and favorites.
 //
-// A query reads at most 100,000 rows, and counts at most 5,000,000 keys. Lists by tag or author read only up to the requested page. A list
-// of favorites reads all of that user's favorites. The feed reads a page for each followed author, so its first page works for about 4,000 of them.
-//
-// To go further, first move the sessions to objects of their own, and then give each article an object with its body, comments and favorites.
-// Keep only users and summaries in this object, and update the summaries with messages, at the price that lists lag a little. Beyond that, give each
-// tag and each user's feed an object, and send it the new articles.
+// A list asks the object of each article that it reads. This API pages by offset and wants a total, so a list reads all articles before its page,
+// and counts only 100 beyond it. An API of your own should pass on the cursor of GlobalRange.Page instead. The feed reads such a list for each
+// followed author, and a user can follow 1,000. To go further, send each new article to the objects of its author's followers.
 package main
 
 import (
@@ -40,7 +37,7 @@ import (
 )
 
 func main() {
-	cfg := fleet.Config{Types: []group.Type{sites}}
+	cfg := fleet.Config{Types: []group.Type{users, articles}}
 	flag.StringVar(&cfg.DataDir, "data", "", "directory for the data; empty: in memory")
 	flag.StringVar(&cfg.Gossip, "gossip", "127.0.0.1:0", "address for the other processes")
 	flag.StringVar(&cfg.Admin, "admin", "", "address for fleetctl, such as 127.0.0.1:7900; empty: none")

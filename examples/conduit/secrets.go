@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// The web server does all of this, not the object. An object runs one command at a time, so a slow hash there would hold up all other writes.
+// The web server does all of this, not the objects. The arguments of commands are stored in the log, so they must have no password and no token.
 
 // iterations is the cost of a new hash. Each hash stores its own, so it can be raised.
 var iterations = 600_000

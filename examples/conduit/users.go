@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -13,118 +12,82 @@ import (
 
 const sessionLifetime = 30 * 24 * time.Hour
 
-// A User is referred to by ID, because the name can change.
+// A User is the state of an object. Others refer to it by the object's name, which is random, because the user's name can change.
 type User struct {
-	ID                      uint64
 	Name, Email, Bio, Image string
-	Password                string // see hashPassword
+	Password                string   // see hashPassword
+	Recent                  []string // the articles that the user has just published or favorited
 }
 
-// A Session is one login.
-type Session struct {
-	Digest  string
-	User    uint64
-	Expires time.Time
-}
+// A Session is one login, and has the digest of its token.
+type Session struct{ Digest string }
+
+// A Follow has the object of a followed user.
+type Follow struct{ User string }
 
 var (
-	users        = group.Table(sites, "users", func(u User) uint64 { return u.ID })
-	usersByName  = group.Index(users, "name", func(u User) string { return strings.ToLower(u.Name) }).Unique()
-	usersByEmail = group.Index(users, "email", func(u User) string { return strings.ToLower(u.Email) }).Unique()
+	users    = group.DefineObject("user", func() *User { return new(User) }).OnDemand(group.OnDemand{MaxGroups: 1_000_000}).Errors(errInvalid, errUnauthorized)
+	sessions = group.Table(users, "sessions", func(s Session) string { return s.Digest })
+	follows  = group.Table(users, "follows", func(f Follow) string { return f.User })
 
-	sessions         = group.Table(sites, "sessions", func(s Session) string { return s.Digest })
-	sessionsByUser   = group.Index(sessions, "user", func(s Session) uint64 { return s.User })
-	sessionsByExpiry = group.Index(sessions, "expiry", func(s Session) time.Time { return s.Expires })
-
-	follows = group.Table(sites, "follows", func(l Link) Link { return l })
+	// A command that would take the name or address of another user fails with group.ErrDuplicate, and changes nothing.
+	usersByName      = group.GlobalStateIndex(users, "name", func(u User) string { return strings.ToLower(u.Name) }).Unique()
+	usersByEmail     = group.GlobalStateIndex(users, "email", func(u User) string { return strings.ToLower(u.Email) }).Unique()
+	sessionsByDigest = group.GlobalIndex(sessions, "session", func(s Session) string { return s.Digest }).Unique()
 )
 
-// An AccountForm has the fields that a request sets. The web server replaces the password with its hash.
-type AccountForm struct{ Username, Email, Password, Bio, Image *string }
+var getUser = group.Query0(users, "get", func(u *User) (User, error) { return *u, nil })
 
 // A Login begins a session. Password is the hash of the password, and Digest that of the new token.
 type Login struct{ Username, Email, Password, Digest string }
 
-// An Account is a user as that user sees it.
-type Account struct {
-	Username string `json:"username"`
-	Email    string `json:"email"`
-	Bio      string `json:"bio"`
-	Image    string `json:"image"`
-	Token    string `json:"token"` // the web server adds it
-}
-
-// A Profile is a user as others see it.
-type Profile struct {
-	Username  string `json:"username"`
-	Bio       string `json:"bio"`
-	Image     string `json:"image"`
-	Following bool   `json:"following"`
-}
-
-func userOfSession(m group.Meta, digest string, now time.Time) (User, error) {
-	s, ok, err := sessions.In(m).Get(digest)
-	if err != nil || !ok || now.After(s.Expires) {
-		return User{}, cmp.Or(err, errUnauthorized)
-	}
-	return found(users.In(m).Get(s.User))
-}
-
-var register = command("register", everyone, func(v visit, l Login) (Account, error) {
-	v.site.LastUser++
-	v.me = User{ID: v.site.LastUser}
-	account, err := v.saveAccount(AccountForm{Username: &l.Username, Email: &l.Email, Password: &l.Password})
-	return account, cmp.Or(err, v.beginSession(l.Digest))
-})
-
-// passwordHash returns "" for an unknown address.
-var passwordHash = query("passwordHash", everyone, func(v visit, email string) (string, error) {
-	u, _, err := usersByEmail.In(v.m).Get(strings.ToLower(email))
-	return u.Password, err
+var register = group.CommandWithMeta(users, "register", func(m group.Meta, u *User, l Login) (User, error) {
+	*u = User{Name: l.Username, Email: l.Email, Password: l.Password}
+	return *u, cmp.Or(u.check(), beginSession(m, l.Digest))
 })
 
 // logIn gets the hash with which the web server has compared the password. It fails if the password has changed since.
-var logIn = command("logIn", everyone, func(v visit, l Login) (_ Account, err error) {
-	v.me, _, err = usersByEmail.In(v.m).Get(strings.ToLower(l.Email))
-	if err != nil || v.me.ID == 0 || v.me.Password != l.Password {
-		return Account{}, cmp.Or(err, errUnauthorized)
+var logIn = group.CommandWithMeta(users, "logIn", func(m group.Meta, u *User, l Login) (User, error) {
+	if u.Password != l.Password {
+		return User{}, errUnauthorized
 	}
-	return v.me.account(), v.beginSession(l.Digest)
+	return *u, beginSession(m, l.Digest)
 })
 
-// beginSession also removes a few expired sessions, so that they do not pile up.
-func (v visit) beginSession(digest string) error {
-	_, _, err := sessionsByExpiry.In(v.m).Before(v.m.Time).DeleteFirst(10)
-	return cmp.Or(err, sessions.In(v.m).Insert(Session{digest, v.me.ID, v.m.Time.Add(sessionLifetime)}))
+func beginSession(m group.Meta, digest string) error {
+	return cmp.Or(sessions.In(m).Insert(Session{digest}), endSession.Schedule(m, digest, m.Time.Add(sessionLifetime), digest))
 }
 
-var getAccount = query("account", members, func(v visit, _ group.None) (Account, error) { return v.me.account(), nil })
+var endSession = group.CommandWithMeta(users, "endSession", func(m group.Meta, _ *User, digest string) (bool, error) {
+	return sessions.In(m).Delete(digest)
+})
 
-var editAccount = command("editAccount", members, visit.saveAccount)
-
-// saveAccount ends the user's other sessions if it sets the password.
-func (v visit) saveAccount(form AccountForm) (Account, error) {
-	assign(&v.me.Name, form.Username)
-	assign(&v.me.Email, form.Email)
-	assign(&v.me.Password, form.Password)
-	assign(&v.me.Bio, form.Bio)
-	assign(&v.me.Image, form.Image)
-	if err := v.me.check(); err != nil {
-		return Account{}, err
-	}
-	err := users.In(v.m).Put(v.me)
-	if errors.Is(err, group.ErrDuplicate) {
-		err = fmt.Errorf("%w: the username or email is taken", errInvalid)
-	}
-	if err == nil && form.Password != nil {
-		others := sessionsByUser.In(v.m).Only(v.me.ID).Filter(func(s Session) bool { return s.Digest != v.session })
-		var more bool
-		if _, more, err = others.DeleteAll(); more && err == nil {
-			err = fmt.Errorf("%w: too many sessions to end at once", errInvalid)
-		}
-	}
-	return v.me.account(), err
+// An AccountForm has the fields that a request sets. The web server replaces the password with its hash, and adds the digest of the caller's token.
+type AccountForm struct {
+	Username, Email, Password, Bio, Image *string
+	Digest                                string
 }
+
+// editAccount ends the user's other sessions if it sets the password. It checks its own session again, in case another call has just done the same.
+var editAccount = group.CommandWithMeta(users, "edit", func(m group.Meta, u *User, form AccountForm) (User, error) {
+	_, valid, err := sessions.In(m).Get(form.Digest)
+	if !valid {
+		return User{}, cmp.Or(err, errUnauthorized)
+	}
+	assign(&u.Name, form.Username)
+	assign(&u.Email, form.Email)
+	assign(&u.Password, form.Password)
+	assign(&u.Bio, form.Bio)
+	assign(&u.Image, form.Image)
+	var more bool
+	if form.Password != nil {
+		_, more, err = sessions.In(m).Filter(func(s Session) bool { return s.Digest != form.Digest }).DeleteAll()
+	}
+	if more {
+		err = fmt.Errorf("%w: too many sessions to end at once", errInvalid)
+	}
+	return *u, cmp.Or(err, u.check())
+})
 
 var validName = regexp.MustCompile(`^\w[\w.-]{0,63}$`)
 
@@ -140,18 +103,40 @@ func (u User) check() error {
 	return cmp.Or(checkLength("email", u.Email, 3, 254), checkLength("bio", u.Bio, 0, 1000), checkLength("image", u.Image, 0, 1000))
 }
 
-func (u User) account() Account {
-	return Account{Username: u.Name, Email: u.Email, Bio: u.Bio, Image: u.Image}
-}
+const maxFollows = 1000
 
-func (v visit) profileOf(id uint64) (Profile, error) {
-	u, err := found(users.In(v.m).Get(id))
-	_, following, unread := follows.In(v.m).Get(Link{v.me.ID, id})
-	return Profile{u.Name, u.Bio, u.Image, following}, cmp.Or(err, unread)
-}
+var follow = group.CommandWithMeta(users, "follow", func(m group.Meta, _ *User, other string) (bool, error) {
+	if err := follows.In(m).Put(Follow{other}); err != nil {
+		return false, err
+	}
+	n, err := follows.In(m).Count()
+	if n > maxFollows {
+		err = fmt.Errorf("%w: a user can follow %d others", errInvalid, maxFollows)
+	}
+	return true, err
+})
 
-var getProfile = query("profile", everyone, func(v visit, _ group.None) (Profile, error) { return v.profileOf(v.user.ID) })
+var unfollow = group.CommandWithMeta(users, "unfollow", func(m group.Meta, _ *User, other string) (bool, error) {
+	_, err := follows.In(m).Delete(other)
+	return false, err
+})
 
-var follow = command("follow", members, func(v visit, on bool) (Profile, error) {
-	return Profile{v.user.Name, v.user.Bio, v.user.Image, on}, setLink(follows.In(v.m), Link{v.me.ID, v.user.ID}, on)
+var isFollowing = group.QueryWithMeta(users, "isFollowing", func(m group.Meta, _ *User, other string) (bool, error) {
+	_, following, err := follows.In(m).Get(other)
+	return following, err
+})
+
+var followed = group.Query0WithMeta(users, "followed", func(m group.Meta, _ *User) (group.Page[Follow], error) {
+	return follows.In(m).Page("", maxFollows)
+})
+
+// noteRecent remembers an article for a minute, so that the user's lists can include it on any node, even if their index lags.
+var noteRecent = group.CommandWithMeta(users, "noteRecent", func(m group.Meta, u *User, article string) (none group.None, err error) {
+	u.Recent = append(u.Recent[max(0, len(u.Recent)-15):], article)
+	return none, forgetRecent.Schedule(m, "", m.Time.Add(time.Minute), none)
+})
+
+var forgetRecent = group.Command(users, "forgetRecent", func(u *User, none group.None) (group.None, error) {
+	u.Recent = nil
+	return none, nil
 })

@@ -3,50 +3,62 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 )
 
+// An audience says who may use a route.
+type audience int
+
+const (
+	guests audience = iota // a token is ignored, since it may have expired
+	everyone
+	members
+)
+
 // handler serves the API. Any process can serve any request.
 func handler(node group.Caller) http.Handler {
 	mux := http.NewServeMux()
-	route := func(pattern string, status int, envelope string, serve endpoint) {
+	route := func(pattern string, who audience, status int, envelope string, serve func(*exchange) (any, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			ctx, cancel := context.WithTimeout(r.Context(), 20*time.Second)
 			defer cancel()
 			r.Body = http.MaxBytesReader(w, r.Body, 256<<10)
-			result, err := serve(exchange{r.WithContext(ctx), node, envelope})
+			x := &exchange{Request: r.WithContext(ctx), node: node, envelope: envelope, profiles: map[string]Profile{}}
+			var result any
+			err := cmp.Or(x.authenticate(who), x.lookUpPath())
+			if err == nil {
+				result, err = serve(x)
+			}
 			respond(w, status, envelope, result, err)
 		})
 	}
-	route("POST /api/users", 201, "user", serveRegistration)
-	route("POST /api/users/login", 200, "user", serveLogin)
-	route("GET /api/user", 200, "user", withToken(getAccount, noBody))
-	route("PUT /api/user", 200, "user", withToken(editAccount, accountForm))
-	route("GET /api/profiles/{username}", 200, "profile", calling(getProfile, noBody))
-	route("POST /api/profiles/{username}/follow", 200, "profile", calling(follow, isPost))
-	route("DELETE /api/profiles/{username}/follow", 200, "profile", calling(follow, isPost))
-	route("GET /api/articles", 200, "", calling(listArticles, search))
-	route("GET /api/articles/feed", 200, "", calling(feed, search))
-	route("POST /api/articles", 201, "article", calling(publish, form))
-	route("GET /api/articles/{slug}", 200, "article", calling(getArticle, noBody))
-	route("PUT /api/articles/{slug}", 200, "article", calling(editArticle, form))
-	route("DELETE /api/articles/{slug}", 204, "", calling(deleteArticle, noBody))
-	route("POST /api/articles/{slug}/favorite", 200, "article", calling(favorite, isPost))
-	route("DELETE /api/articles/{slug}/favorite", 200, "article", calling(favorite, isPost))
-	route("GET /api/articles/{slug}/comments", 200, "comments", calling(listComments, noBody))
-	route("POST /api/articles/{slug}/comments", 200, "comment", calling(addComment, form))
-	route("DELETE /api/articles/{slug}/comments/{id}", 204, "", calling(deleteComment, commentID))
-	route("GET /api/tags", 200, "tags", calling(popularTags, noBody))
+	route("POST /api/users", guests, 201, "user", (*exchange).register)
+	route("POST /api/users/login", guests, 200, "user", (*exchange).logIn)
+	route("GET /api/user", members, 200, "user", (*exchange).account)
+	route("PUT /api/user", members, 200, "user", (*exchange).editAccount)
+	route("GET /api/profiles/{username}", everyone, 200, "profile", (*exchange).profile)
+	route("POST /api/profiles/{username}/follow", members, 200, "profile", (*exchange).follow)
+	route("DELETE /api/profiles/{username}/follow", members, 200, "profile", (*exchange).unfollow)
+	route("GET /api/articles", everyone, 200, "", (*exchange).listArticles)
+	route("GET /api/articles/feed", members, 200, "", (*exchange).feed)
+	route("POST /api/articles", members, 201, "article", (*exchange).publish)
+	route("GET /api/articles/{slug}", everyone, 200, "article", (*exchange).readArticle)
+	route("PUT /api/articles/{slug}", members, 200, "article", (*exchange).editArticle)
+	route("DELETE /api/articles/{slug}", members, 204, "", (*exchange).deleteArticle)
+	route("POST /api/articles/{slug}/favorite", members, 200, "article", (*exchange).favorite)
+	route("DELETE /api/articles/{slug}/favorite", members, 200, "article", (*exchange).unfavorite)
+	route("GET /api/articles/{slug}/comments", everyone, 200, "comments", (*exchange).listComments)
+	route("POST /api/articles/{slug}/comments", members, 200, "comment", (*exchange).addComment)
+	route("DELETE /api/articles/{slug}/comments/{id}", members, 204, "", (*exchange).deleteComment)
+	route("GET /api/tags", everyone, 200, "tags", (*exchange).popularTags)
 	return mux
 }
 
@@ -55,67 +67,48 @@ type exchange struct {
 	*http.Request
 	node     group.Caller
 	envelope string // the one field of the JSON objects in the request and the response, such as "article"
+	token    string
+	me       group.Hit[User] // zero for a guest
+	// What the path names, if anything.
+	user     group.Hit[User]
+	article  string
+	profiles map[string]Profile // by object
 }
 
-// An endpoint returns what is sent as JSON.
-type endpoint func(exchange) (any, error)
-
-func (x exchange) token() string { return strings.TrimPrefix(x.Header.Get("Authorization"), "Token ") }
-
-// call reads the body of a request, and calls an operation with it.
-func call[B, R any](x exchange, o *group.Operation[Site, Request[B], R], read func(exchange) (B, error)) (result R, err error) {
-	body, err := read(x)
-	if err != nil {
-		return result, err
+// authenticate sets x.me. A lookup in a unique index is never stale, so a revoked token stops working at once.
+func (x *exchange) authenticate(who audience) error {
+	x.token = strings.TrimPrefix(x.Header.Get("Authorization"), "Token ")
+	if who == guests || who == everyone && x.token == "" {
+		return nil
 	}
-	return o.Call(x.Context(), x.node, siteName, Request[B]{digest(x.token()), time.Now(), x.PathValue("slug"), x.PathValue("username"), body})
-}
-
-func calling[B, R any](o *group.Operation[Site, Request[B], R], read func(exchange) (B, error)) endpoint {
-	return func(x exchange) (any, error) { return call(x, o, read) }
-}
-
-func withToken[B any](o *group.Operation[Site, Request[B], Account], read func(exchange) (B, error)) endpoint {
-	return func(x exchange) (any, error) {
-		account, err := call(x, o, read)
-		account.Token = x.token()
-		return account, err
+	session, valid, err := sessionsByDigest.Get(x.Context(), x.node, digest(x.token))
+	if !valid {
+		return cmp.Or(err, errUnauthorized)
 	}
+	x.me.Object = session.Object
+	x.me.Row, err = getUser.Call(x.Context(), x.node, session.Object)
+	return err
 }
 
-func serveRegistration(x exchange) (any, error) {
-	l, err := form[Login](x)
-	if err = cmp.Or(err, protect(&l.Password)); err != nil {
-		return nil, err
+func (x *exchange) lookUpPath() (err error) {
+	if slug := x.PathValue("slug"); slug != "" {
+		hit, err := found(articlesBySlug.Get(x.Context(), x.node, slug))
+		x.article = hit.Object
+		return err
 	}
-	return withNewToken(x, register, l)
+	x.user, err = x.userNamed(x.PathValue("username"))
+	return err
 }
 
-func serveLogin(x exchange) (any, error) {
-	l, err := form[Login](x)
-	if err != nil {
-		return nil, err
+// userNamed returns nobody for "".
+func (x *exchange) userNamed(name string) (nobody group.Hit[User], err error) {
+	if name == "" {
+		return nobody, nil
 	}
-	hash, err := passwordHash.Call(x.Context(), x.node, siteName, Request[string]{Body: l.Email})
-	if err != nil || !passwordMatches(l.Password, hash) {
-		return nil, cmp.Or(err, errUnauthorized)
-	}
-	return withNewToken(x, logIn, Login{Email: l.Email, Password: hash})
+	return found(usersByName.Get(x.Context(), x.node, strings.ToLower(name)))
 }
 
-func withNewToken(x exchange, o *group.Operation[Site, Request[Login], Account], l Login) (Account, error) {
-	token := rand.Text()
-	l.Digest = digest(token)
-	account, err := o.Call(x.Context(), x.node, siteName, Request[Login]{Body: l})
-	account.Token = token
-	return account, err
-}
-
-func noBody(exchange) (none group.None, err error) { return none, nil }
-
-func isPost(x exchange) (bool, error) { return x.Method == http.MethodPost, nil }
-
-func form[F any](x exchange) (f F, err error) {
+func form[F any](x *exchange) (f F, err error) {
 	var body map[string]json.RawMessage
 	if json.NewDecoder(x.Body).Decode(&body) != nil || json.Unmarshal(body[x.envelope], &f) != nil {
 		err = fmt.Errorf("%w: the body must be JSON of at most 256 KiB, with a valid %q", errInvalid, x.envelope)
@@ -123,30 +116,13 @@ func form[F any](x exchange) (f F, err error) {
 	return f, err
 }
 
-func accountForm(x exchange) (AccountForm, error) {
-	f, err := form[AccountForm](x)
-	return f, cmp.Or(err, protect(f.Password))
-}
-
-func commentID(x exchange) (uint64, error) {
-	id, _ := strconv.ParseUint(x.PathValue("id"), 10, 64) // no comment has the ID 0
-	return id, nil
-}
-
-func search(x exchange) (Search, error) {
-	q := x.URL.Query()
-	offset, badOffset := strconv.Atoi(cmp.Or(q.Get("offset"), "0"))
-	limit, badLimit := strconv.Atoi(cmp.Or(q.Get("limit"), "20"))
-	if badOffset != nil || badLimit != nil || offset < 0 || offset > 10_000 || limit < 1 {
-		return Search{}, fmt.Errorf("%w: offset must be 0 to 10000, and limit must be positive", errInvalid)
-	}
-	return Search{q.Get("tag"), q.Get("author"), q.Get("favorited"), offset, min(limit, 100)}, nil
-}
-
 var statuses = map[error]int{errUnauthorized: 401, errForbidden: 403, errNotFound: 404, errInvalid: 422, group.ErrTableLimit: 422}
 
 // explain returns the status and the message for an error. The details of an unexpected one are only logged.
 func explain(err error) (int, string) {
+	if errors.Is(err, group.ErrDuplicate) {
+		return http.StatusUnprocessableEntity, "the username, email or slug is taken"
+	}
 	for known, status := range statuses {
 		if errors.Is(err, known) && !errors.Is(err, group.ErrTablesFull) {
 			return status, err.Error()
