@@ -200,7 +200,7 @@ var (
 		{"group.ErrTablesFull", group.ErrTablesFull, "Once there is room", "The object's tables have reached `MaxTableBytes`"},
 		{"group.ErrNoMemory", group.ErrNoMemory, "Later", "Tables cannot grow because a node is short of memory"},
 		{"group.ErrNoSpace", group.ErrNoSpace, "Later", "Tables cannot grow because a disk is nearly full"},
-		{"group.ErrIndexNotReady", group.ErrIndexNotReady, "Later", "The index is still being built, or has found duplicates"},
+		{"group.ErrIndexNotReady", group.ErrIndexNotReady, "Later", "The index is still being built, has found duplicates, or is partly unavailable"},
 		{"group.ErrTooManyPending", group.ErrTooManyPending, "Later", "The group has too many pending timers or effects"},
 		{"group.ErrTooManyMessages", group.ErrTooManyMessages, "Later", "The group has too many undelivered messages"},
 		{"group.ErrStateTooLarge", group.ErrStateTooLarge, "Once there is room", "The state, or the output of one command, is too large"},

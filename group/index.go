@@ -19,7 +19,7 @@ type IndexOf[K, R any] struct {
 }
 
 // Index adds an index to a table. key returns what a row is found by, and must depend on nothing but the row. K follows the rules for the key of
-// a [Table]: use a struct for several fields. Rows with equal keys are in the order of the table. An index covers one object.
+// a [Table]: use a struct for several fields. Rows with equal keys are in the order of the table. An index covers one object, unlike a [GlobalIndex].
 //
 // A later build may add an index. An object builds it when it is used, once the builds of all its members have it. For more than 1 000 rows or
 // 1 MiB it does so in the background, and until then reading the index returns [ErrIndexNotReady]. If a build without the index changes the

@@ -10,7 +10,7 @@ import (
 
 var errNotFound = errors.New("not found")
 
-// All users are rows of one object, since an index is unique within an object.
+// Users are small and rarely change, so they are rows of one object. examples/conduit gives each an object, and uses global indexes.
 const directory = "users"
 
 // A User can post in all channels.

@@ -9,6 +9,7 @@ var guidePages = part{
 		"guides": {
 			{path: "docs/guides/objects.md", start: atB + "; join=; nodes b; settled"},
 			{path: "docs/guides/tables.md", start: atB},
+			{path: "docs/guides/global-indexes.md", start: atB},
 			{path: "docs/guides/streams.md", start: atB},
 			{path: "docs/guides/effects.md", start: atB},
 			{path: "docs/guides/watches.md", start: atB},
