@@ -71,7 +71,7 @@ func (n *Node) build(hasFolder bool) {
 	})
 	n.contents = &contents.Reader{Router: n.router, Client: n.client, States: n.control.States, Types: n.types}
 	n.scanner = &scan.Scanner{Exec: n.exec, Calls: &n.host.Calls, Router: n.router, Client: n.client, Types: n.types, Draw: n.bootstrap.NewID}
-	n.undoer = &undo.Undoer{Exec: n.exec, Events: n.events, Router: n.router, Scanner: n.scanner, Maintenance: &n.host.Maintenance}
+	n.undoer = &undo.Undoer{Exec: n.exec, Events: n.events, Router: n.router, Scanner: n.scanner, Maintenance: &n.host.Maintenance, Indexes: n.indexes}
 	n.drainer = &drain.Drainer{
 		ID: n.id, Name: n.cfg.Name, Exec: n.exec, Log: n.log, Directory: &n.host.Directory, Peers: n.peers, Catalog: n.catalog, Router: n.router,
 		Nodes: n.control.Nodes, Bootstrap: n.bootstrap, Questions: n.questions,
@@ -90,7 +90,7 @@ func (n *Node) build(hasFolder bool) {
 	}
 	n.eraser = &erase.Eraser{
 		Boot: n.boot, Every: max(n.cfg.EraseEvery, 0), Exec: n.exec, Log: n.log, Events: n.events, Store: n.store, Wal: n.wal,
-		Maintenance: &n.host.Maintenance, Directory: &n.host.Directory, Clock: &n.host.Clock, Versions: &n.host.Versions, Client: n.client, Router: n.router, Catalog: n.catalog,
+		Maintenance: &n.host.Maintenance, Directory: &n.host.Directory, Clock: &n.host.Clock, Versions: &n.host.Versions, Client: n.client, Router: n.router, Catalog: n.catalog, Indexes: n.indexes,
 	}
 	if prefix := n.cfg.EraseHistoryPrefix; n.cfg.EraseHistory {
 		n.eraser.DropHistory = func(ctx context.Context) error { return n.DropHistory(ctx, prefix) }
@@ -114,6 +114,8 @@ func (n *Node) tie() {
 	n.poster.Parts = poster.Parts{Calls: &n.host.Calls, Clock: &n.host.Clock, Router: n.router, Control: n.control, Indexes: n.indexes}
 	// The host confirms claims through the indexes, whose shards are groups that it hosts.
 	n.indexes.Parts = indexes.Parts{Log: n.log, Rand: n.rand, Router: n.router, Control: n.control, Effects: n.host.Effects, Events: n.events, Types: n.types, ShowValue: statejson.Value}
+	// A group that begins with a state reserves its keys in the indexes, whose keeper adds groups.
+	n.control.Groups.Indexes = n.indexes
 	// The wire needs its handler when it is created, and most parts need the wire.
 	n.server.Parts = serve.Parts{
 		Deliver: n.host.Messages, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
@@ -22,7 +23,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
-// A scan can also put a question to the history of each object. The answer is one row, whose cells are JSON.
+// A scan can also put a question to the history of each object. The cells of each row of the answer are JSON.
 
 const (
 	// The limits of a page of changes. It ends early once it has so many bytes.
@@ -39,6 +40,7 @@ const (
 type question struct {
 	Filter     *view.HistoryFilter
 	FireTimers bool
+	Unique     map[string][]globalindex.Shape `msgpack:",omitempty"` // the fleet's unique global indexes, by type
 
 	edit *relation.Edit // asks for a comparison instead, and travels as request.Edit
 }
@@ -48,6 +50,8 @@ type Plan struct {
 	view.ObjectRewind
 	Peers   []string // see history.Label
 	Problem string
+	// Keys are some of the object's shifts in a unique global index. A Plan that has them has nothing else, and the object's own one follows.
+	Keys *globalindex.Shifts `json:",omitempty"`
 }
 
 // History returns a page of the changes of an object.
@@ -83,12 +87,12 @@ func (s *Scanner) tablesOf(typeName string) (names []string) {
 }
 
 // Plans calls emit with the plan of each object that is selected. An object that cannot be read has only a Problem.
-func (s *Scanner) Plans(ctx context.Context, types []string, objects relation.Objects, to time.Time, fireTimers bool, emit func(Plan)) error {
+func (s *Scanner) Plans(ctx context.Context, types []string, objects relation.Objects, to time.Time, fireTimers bool, unique map[string][]globalindex.Shape, emit func(Plan)) error {
 	q := relation.Scan{AsOf: to, Partial: true}
 	for _, name := range types {
 		q.Parts = append(q.Parts, statesOf(name, objects))
 	}
-	return s.scan(ctx, q, &question{FireTimers: fireTimers}, func(b relation.Batch) (err error) {
+	return s.scan(ctx, q, &question{FireTimers: fireTimers, Unique: unique}, func(b relation.Batch) (err error) {
 		p := Plan{Problem: b.Skipped}
 		if b.Rows > 0 {
 			err = json.Unmarshal(b.Cells, &p)
@@ -107,36 +111,47 @@ func statesOf(typeName string, objects relation.Objects) relation.Part {
 // answer adds the answer to the cursor's question.
 func (c *cursor) answer(ctx context.Context, h *timeline.History, g *target, p piece) (err error) {
 	a := answering{cursor: c, ctx: ctx, History: h, values: projection.NewValues(c.Types[g.Type])}
-	var text bytes.Buffer
-	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false) // people read the values
+	var answer any
 	if c.question.Filter != nil {
-		page := view.History{Group: g.Name, Type: g.Type}
-		if err = a.list(&page, c.question.Filter); err == nil {
-			err = e.Encode(page)
-		}
+		page := &view.History{Group: g.Name, Type: g.Type}
+		answer, err = page, a.list(page, c.question.Filter)
 	} else {
-		plan := Plan{ObjectRewind: view.ObjectRewind{Type: g.Type}}
-		if err = a.plan(&plan); err == nil {
-			err = e.Encode(plan)
-		}
+		plan := &Plan{ObjectRewind: view.ObjectRewind{Type: g.Type}}
+		a.tallies = a.newTallies(g)
+		answer, err = plan, a.plan(g.Name, plan)
 	}
 	if unread := h.Rows.Err(); unread != nil {
 		return fmt.Errorf("its rows: %v: %w", unread, engine.ErrStopped)
 	} else if err != nil {
 		return err
 	}
+	if err := a.sendKeys(g, p); err != nil {
+		return err
+	}
+	return a.send(p, answer)
+}
+
+// send adds one row to the answer.
+func (a *answering) send(p piece, row any) error {
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false) // people read the values
+	if err := e.Encode(row); err != nil {
+		return err
+	}
+	c := a.cursor
 	c.cells, p.Rows, p.Bytes = append(c.cells, text.Bytes()...), 1, text.Len()
-	return c.add(ctx, p, 0)
+	return c.add(a.ctx, p, 0)
 }
 
 // answering is the work on one object.
 type answering struct {
 	*timeline.History
-	cursor *cursor
-	ctx    context.Context
-	values *projection.Values
-	steps  int
+	cursor  *cursor
+	ctx     context.Context
+	values  *projection.Values
+	steps   int
+	tallies []keyTally
 }
 
 // step counts some work, and keeps the pace of scans.
@@ -194,12 +209,15 @@ func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
 	return nil
 }
 
-func (a *answering) plan(p *Plan) error {
+func (a *answering) plan(object string, p *Plan) error {
 	to, room := a.cursor.asOf, a.Policy.MaxBytes()*3/4
 	p.Changes = []view.Change{}
 	for d, problem := range a.Rewinding(to, a.cursor.question.FireTimers, a.cursor.Router.Clock.Now().UnixNano()) {
+		for i := 0; problem == nil && i < len(a.tallies) && d.Differs(); i++ {
+			problem = a.tallies[i].add(object, &d)
+		}
 		if problem != nil {
-			p.Problem = problem.Error()
+			p.Problem, a.tallies = problem.Error(), nil
 			return nil
 		}
 		if err := a.step(); err != nil {

@@ -5,7 +5,7 @@
 //	list.go    a node with the catalog: which groups a scan reads
 //	cursor.go  a leader: the pages of one request, and their pace
 //	read.go    a leader: the cells of one group
-//	history.go the changes of an object, and what a rewind would do to it
+//	history.go the changes of an object, and what a rewind would do to it; keys.go has what it would do to global indexes
 //	compare.go what an edit would do to an object
 package scan
 

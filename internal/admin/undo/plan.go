@@ -72,6 +72,7 @@ func (u *Undoer) Plan(ctx context.Context, o view.RewindOptions) (view.RewindPla
 	return u.plan(ctx, c, new(rewindOf(o)))
 }
 
+// plan also reserves the unique keys of a rewind that has frozen its objects.
 func (u *Undoer) plan(ctx context.Context, c *catalog.Machine, r *catalog.Rewind) (view.RewindPlan, error) {
 	all, types, err := u.selected(ctx, c, r)
 	plan := view.RewindPlan{Selected: len(all), Objects: []view.ObjectRewind{}, Problems: []string{}}
@@ -82,13 +83,18 @@ func (u *Undoer) plan(ctx context.Context, c *catalog.Machine, r *catalog.Rewind
 	if r.Name != "" {
 		objects.Names = []string{r.Name}
 	}
+	var keys shifts
 	late := make(map[string]bool)
 	problem := func(name, text string) {
 		if plan.ProblemCount++; len(plan.Problems) < listed {
 			plan.Problems = append(plan.Problems, name+": "+text)
 		}
 	}
-	err = u.Scanner.Plans(ctx, types, objects, time.Unix(0, r.To), r.FireTimers, func(p scan.Plan) {
+	err = u.Scanner.Plans(ctx, types, objects, time.Unix(0, r.To), r.FireTimers, u.Indexes.UniqueShapes(), func(p scan.Plan) {
+		if p.Keys != nil {
+			keys.add(p.Keys)
+			return
+		}
 		if p.Problem != "" {
 			problem(p.Name, p.Problem)
 			return
@@ -104,6 +110,11 @@ func (u *Undoer) plan(ctx context.Context, c *catalog.Machine, r *catalog.Rewind
 		}
 		add(&plan, p.ObjectRewind)
 	})
+	if err == nil && r.Stage == catalog.Freezing && plan.ProblemCount == 0 {
+		err = u.checkKeys(ctx, keys, all, problem)
+	} else if err == nil {
+		err = u.checkKeys(ctx, keys, nil, problem)
+	}
 	slices.SortFunc(plan.Objects, func(a, b view.ObjectRewind) int { return cmp.Compare(a.Name, b.Name) })
 	names := slices.Sorted(maps.Keys(outside))
 	plan.Outside, plan.OutsideCount = append([]string{}, names[:min(len(names), listed)]...), len(names)

@@ -3,6 +3,7 @@
 //
 //	undo.go    the requests of operators
 //	plan.go    the dry run of a rewind, which is also its check
+//	keys.go    the part of that check for unique global indexes
 //	rewind.go  how the catalog's leader carries out a rewind
 //	space.go   dropping history when a disk is short
 package undo
@@ -21,6 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -37,6 +39,7 @@ type Undoer struct {
 	Router      *router.Router
 	Scanner     *scan.Scanner
 	Maintenance *engine.Maintenance
+	Indexes     *indexes.Service
 
 	done stageDone // belongs to lead
 }

@@ -106,7 +106,7 @@ func (s *spool) put(dir string, sum chunkSum, chunk []byte) (err error) {
 		_, err = s.file.WriteAt(s.buffer[:len(chunk)], s.size)
 	}
 	if err != nil {
-		return fmt.Errorf("the changes in incremental backups need a temporary file: %w: make room in that folder", err)
+		return fmt.Errorf("the restore needs a temporary file: %w: make room in that folder", err)
 	}
 	s.chunks[sum] = extent{s.size, int64(len(chunk))}
 	s.size += int64(len(chunk))

@@ -120,7 +120,7 @@ func (r *restoration) next(ctx context.Context) (more bool, err error) {
 	case errors.Is(err, ErrAlready):
 		r.result.Already++
 	case err != nil:
-		return true, fmt.Errorf("restore group %q: %w", g.Name, err)
+		return true, g.failure(err)
 	default:
 		r.result.Groups++
 	}
@@ -138,11 +138,19 @@ func (r *restoration) addUnused(ctx context.Context, g Group) error {
 	case errors.Is(err, ErrAlready):
 		r.result.Already += len(g.Unused)
 	case err != nil:
-		return fmt.Errorf("restore %d groups that nobody had used, such as %q: %w", len(g.Unused), g.Unused[0], err)
+		return g.failure(err)
 	default:
 		r.result.Groups += len(g.Unused)
 	}
 	return nil
+}
+
+// failure describes the error of a Target.
+func (g *Group) failure(err error) error {
+	if len(g.Unused) > 0 {
+		return fmt.Errorf("restore %d groups that nobody had used, such as %q: %w", len(g.Unused), g.Unused[0], err)
+	}
+	return fmt.Errorf("restore group %q: %w", g.Name, err)
 }
 
 func (r *restoration) wants(g *Group) bool {

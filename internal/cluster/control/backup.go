@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -137,7 +138,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 	var kept, living []backup.Group
 	for g := range c.EachGroup() { // of one moment, so that no group is missed while it becomes an archive
 		switch {
-		case g.Phase == catalog.Loading, !o.Has(g.Name, g.Type), g.Phase == catalog.Archived && !o.All():
+		case g.Phase == catalog.Loading, g.Type == globalindex.ShardType, !o.Has(g.Name, g.Type), g.Phase == catalog.Archived && !o.All():
 			continue
 		case g.Phase == catalog.Archived:
 			kept = append(kept, describe(g))
@@ -207,7 +208,7 @@ func unusedGroups(c *catalog.Machine, selected view.Selection) (all []backup.Gro
 	open := make(map[*catalog.Spec]int) // the record that takes more names
 	for list := c.List("", page, true); len(list) > 0; list = c.List(list[len(list)-1].Name, page, true) {
 		for _, one := range list {
-			if !one.Unused() || !selected.Has(one.Name, one.Type) {
+			if !one.Unused() || one.Type == globalindex.ShardType || !selected.Has(one.Name, one.Type) {
 				continue
 			}
 			at, known := open[one.Spec]

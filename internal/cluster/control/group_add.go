@@ -25,6 +25,8 @@ import (
 // Groups adds groups: it chooses their members, gives them their first states, and reuses the names of groups that linger.
 type Groups struct {
 	*Deps
+	Indexes Indexes // set before any member runs
+
 	types      map[string]group.Type
 	defaults   group.Config
 	states     *States
@@ -52,6 +54,7 @@ type AddRequest struct {
 	// MadeHere says that this node's program has encoded the state. So this node's member gets it first, if there is one: during an
 	// upgrade, the others may not be able to read it yet.
 	MadeHere bool
+	Keys     KeyRule `msgpack:"-"`
 }
 
 // addGroup chooses the members of a new group and commits its record. It first brings this node's copy of the catalog up to

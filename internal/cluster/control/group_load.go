@@ -63,7 +63,13 @@ func (ctl *Groups) addWithState(ctx context.Context, r AddRequest, state io.Read
 	} else if g.Preferred != 0 {
 		first = g.Preferred
 	}
-	if err = ctl.states.load(ctx, g, first, state); err == nil {
+	load := func(state io.Reader) error { return ctl.states.load(ctx, g, first, state) }
+	if r.Keep { // an archive is in no index
+		err = load(state)
+	} else {
+		err = ctl.Indexes.Load(ctx, g, r.Keys, state, load)
+	}
+	if err == nil {
 		err = may()
 	}
 	complete := err == nil

@@ -91,7 +91,7 @@ func (ctl *Recoveries) replace(ctx context.Context, g *catalog.Group, how string
 			how = strings.ToValidUTF8(how[:catalog.MaxReason], "")
 		}
 		return ctl.groups.addWithState(ctx, AddRequest{Name: g.Name, Type: g.Type, Replicas: g.Replicas, Labels: g.Labels, Config: config,
-			Replaces: g.ID, ReplacesEpoch: g.PhaseEpoch, Recovered: how}, state, func() error { return check(g) })
+			Replaces: g.ID, ReplacesEpoch: g.PhaseEpoch, Recovered: how, Keys: ReserveIfPossible}, state, func() error { return check(g) })
 	}); err != nil {
 		canceled := ctl.cancel(ctx, g)
 		switch {

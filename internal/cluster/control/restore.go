@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -65,6 +66,17 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 		}
 		first = firstRestored(head.NextGroup, ctl.Clock.Now())
 	}
+	restore := func(add backup.Target) (view.Restored, error) {
+		return backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, add)
+	}
+	if look := ctl.keyCheck(c, head, o); look != nil {
+		staged, err := backup.Stage(ctx, ctl.Exec, chain, o.Partial, o.Selection, look)
+		defer staged.Close()
+		if err != nil {
+			return none, fmt.Errorf("nothing was restored: %w", err)
+		}
+		restore = func(add backup.Target) (view.Restored, error) { return staged.Restore(ctx, add) }
+	}
 	if err := ctl.clearLingering(ctx, c, head, o); err != nil {
 		return none, err
 	}
@@ -77,7 +89,7 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	if err != nil {
 		return none, err
 	}
-	done, err := ctl.addAll(ctx, chain, first, o)
+	done, err := ctl.addAll(ctx, head, restore, first, o)
 	if err == nil {
 		err = ctl.changeRestores(ctx, held, complete)
 	}
@@ -98,6 +110,22 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	return done, fmt.Errorf("%w; the groups wait until the restore is repeated, or accepted as it is", err)
 }
 
+// keyCheck returns what refuses a group whose unique keys are taken, or nil if the restore needs no such check.
+func (ctl *Restores) keyCheck(c *catalog.Machine, head *backup.Head, o view.RestoreOptions) backup.Target {
+	check := ctl.groups.Indexes.Rehearse(slices.Collect(maps.Keys(head.Groups)))
+	if check == nil || o.All() || o.As != "" {
+		return nil
+	}
+	return func(ctx context.Context, g *backup.Group, state io.Reader) error {
+		there, exists := c.Group(g.Name)
+		stays := exists && !there.Unused() && !o.DropLingering && (!there.Lingers() || o.KeepExisting)
+		if stays || len(g.Unused) > 0 {
+			return nil
+		}
+		return check(ctx, g.Name, g.Type, state)
+	}
+}
+
 // addedAny reports whether a restore has added a group, as far as this node knows.
 func (ctl *Restores) addedAny(held []catalog.Restore) bool {
 	c := ctl.Catalog.Load()
@@ -105,8 +133,7 @@ func (ctl *Restores) addedAny(held []catalog.Restore) bool {
 }
 
 // addAll adds the selected groups of a backup, and with all of them the limits of balancing. Unless first is 0, their GroupIDs begin there.
-func (ctl *Restores) addAll(ctx context.Context, chain *backup.Chain, first ident.GroupID, o view.RestoreOptions) (view.Restored, error) {
-	head := &chain.Head
+func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func(backup.Target) (view.Restored, error), first ident.GroupID, o view.RestoreOptions) (view.Restored, error) {
 	if o.All() {
 		if err := ctl.restoreLimits(ctx, head); err != nil {
 			return view.Restored{}, err
@@ -124,7 +151,7 @@ func (ctl *Restores) addAll(ctx context.Context, chain *backup.Chain, first iden
 	}
 	var left leftOut
 	var types sync.Map
-	done, err := backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, func(ctx context.Context, g *backup.Group, state io.Reader) error {
+	done, err := restore(func(ctx context.Context, g *backup.Group, state io.Reader) error {
 		name := cmp.Or(o.As, g.Name)
 		if len(g.Unused) > 0 {
 			if o.As != "" {
@@ -142,12 +169,17 @@ func (ctl *Restores) addAll(ctx context.Context, chain *backup.Chain, first iden
 				return err
 			}
 		}
+		if name != g.Name && ctl.Versions.FleetHas(feature.GlobalIndexes) {
+			if state, err = rsm.MarkCopy(state, g.Name); err != nil {
+				return err
+			}
+		}
 		if !o.All() && ctl.wouldLackHistory(name, g.Type) { // the policy comes first, since the restore may stop at any point
 			if err := ctl.restoreHistory(ctx, head, g.Type, false); err != nil {
 				return err
 			}
 		}
-		err = ctl.addFrom(ctx, head, g, name, state, len(o.Names) == 1 && !o.KeepExisting)
+		err = ctl.addFrom(ctx, head, g, name, state, o)
 		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
 			return left.add(backup.ErrAlready, name)
 		}
@@ -186,7 +218,7 @@ func (l *leftOut) add(outcome error, names ...string) error {
 func selectFor(c *catalog.Machine, head *backup.Head) (view.Selection, error) {
 	for g := range c.EachGroup() {
 		switch {
-		case strings.HasPrefix(g.Recovered, restoredFrom(head)), g.Phase == catalog.Loading && head.Selected == nil:
+		case g.Type == globalindex.ShardType, strings.HasPrefix(g.Recovered, restoredFrom(head)), g.Phase == catalog.Loading && head.Selected == nil:
 		case head.Selected != nil:
 			return view.Selection(*head.Selected), nil
 		case head.Partial:
@@ -287,8 +319,12 @@ func (ctl *Restores) addUnused(ctx context.Context, head *backup.Head, g *backup
 }
 
 // addFrom adds a group of a backup. If an earlier attempt has added it, the error is backup.ErrAlready.
-// inherit lets it take the place of a group that lingers, also of one that came from the same backup and has ended since.
-func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.Group, name string, state io.Reader, inherit bool) error {
+// A single group takes the place of a group that lingers, also of one that came from the same backup and has ended since.
+func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.Group, name string, state io.Reader, o view.RestoreOptions) error {
+	inherit, keys := len(o.Names) == 1 && !o.KeepExisting, RefuseDuplicates
+	if o.All() {
+		keys = ReserveAll
+	}
 	how := fmt.Sprintf("%sof %s: it was group %s at index %d", restoredFrom(head), head.Created.Format(backup.TimeFormat), g.ID, g.Index)
 	if c := ctl.Catalog.Load(); g.Kept && c != nil {
 		if there, ok := c.Archive(name); ok && there.Recovered == how {
@@ -309,7 +345,7 @@ func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.G
 		return err
 	}
 	labels := LabelsOf(&group.Placement{Require: g.Require, PreferLeader: g.PreferLeader})
-	err := ctl.groups.AddWithState(ctx, AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Labels: labels, Config: g.Config, Recovered: how, Keep: g.Kept}, state)
+	err := ctl.groups.AddWithState(ctx, AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Labels: labels, Config: g.Config, Recovered: how, Keep: g.Kept, Keys: keys}, state)
 	if errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrBothEnded) {
 		there, e := ctl.Router.GroupNow(ctx, name)
 		if e == nil && there.Recovered == how && !there.MayLackState {

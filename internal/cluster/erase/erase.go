@@ -1,7 +1,7 @@
 // Package erase removes what was deleted or overwritten from the files of all nodes.
 //
 // Anybody asks for an erase in the catalog. The catalog's leader begins it when no other one runs, so requests share an erase and none
-// starves (fleet.go). Each node that sees it, also much later, works by itself (node.go):
+// starves (fleet.go). It first cleans the global indexes (indexes.go). Each node that sees it, also much later, works by itself (node.go):
 //
 //  1. Each member applies all that its group had committed, takes a snapshot, and gives up its log (members.go).
 //  2. The node replaces the files that may have old bytes.
@@ -57,6 +57,9 @@ type Eraser struct {
 	Client            *rpc.Client
 	Router            *router.Router
 	Catalog           *catalog.Local
+	Indexes           Indexes
+
+	forgetAt int64 // monotonic time at which lead asks blocked indexes again
 
 	mu     sync.Mutex
 	report report

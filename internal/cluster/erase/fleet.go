@@ -74,7 +74,7 @@ func (e *Eraser) survey(ctx context.Context, c *catalog.Machine, of catalog.Eras
 	for _, n := range c.Nodes() {
 		nodes = append(nodes, n.ID)
 	}
-	all := make(reports)
+	all, unswept := make(reports), c.Erases().Unswept
 	rpc.AskAll(ctx, e.Client, nodes, rpc.EncodeRequest(rpc.OpErase, request{}), rpc.AskTimeout, func(from ident.NodeID, r report, err error) {
 		switch {
 		case err != nil:
@@ -83,6 +83,8 @@ func (e *Eraser) survey(ctx context.Context, c *catalog.Machine, of catalog.Eras
 			r = report{Blocked: notBegun}
 		case r.Erase != of:
 			r = report{}
+		case r.Done && unswept != "":
+			r.Done, r.Blocked = false, unswept
 		}
 		all[from] = r
 	})
@@ -162,10 +164,16 @@ func (e *Eraser) decide(life context.Context) error {
 			return nil // another node has led meanwhile
 		}
 		_, err := e.Router.Decide(ctx, c.ID(), command)
-		if err == nil {
+		if err == nil && kind != "" {
 			e.Events.Add(view.Event{Kind: kind, Detail: fmt.Sprintf("erase %d", number)})
 		}
 		return err
+	}
+	if s.Sweeping {
+		failure := e.forgetKeys(life)
+		ctx, cancel = e.Exec.WithTimeout(life, rpc.ServeTimeout)
+		defer cancel()
+		return record(catalog.EraseSwept(failure), "", 0)
 	}
 	if s.Open() {
 		switch first := e.survey(ctx, c, s.Begun); {
@@ -181,7 +189,7 @@ func (e *Eraser) decide(life context.Context) error {
 		}
 		err = errBlocked
 	}
-	if !e.isDue(s) {
+	if !e.isDue(s) && !e.unblocked(life, s) {
 		return err
 	}
 	next := catalog.Erase{Number: s.Begun.Number + 1, Time: e.Clock.Now().UnixNano()}
@@ -190,8 +198,11 @@ func (e *Eraser) decide(life context.Context) error {
 		if err := e.DropHistory(life); err != nil {
 			e.Log.Error("the scheduled erase begins although some history was not dropped; the next one tries again", "error", err)
 		}
-		ctx, cancel = e.Exec.WithTimeout(life, rpc.ServeTimeout)
-		defer cancel()
+	}
+	ctx, cancel = e.Exec.WithTimeout(life, rpc.ServeTimeout)
+	defer cancel()
+	if e.Indexes.Any() || s.Unswept != "" {
+		return record(next.BeginSweeping(), "erase_begun", next.Number)
 	}
 	return record(next.Begin(), "erase_begun", next.Number)
 }

@@ -103,6 +103,10 @@ func (r *run) step(ctx context.Context, open bool) error {
 	if err != nil || !r.goesOn(ctx) {
 		return err
 	}
+	if c.Erases().Sweeping {
+		r.progressed()
+		return nil
+	}
 	if r.done && !lists { // an erased member was deleted, and the mark with it
 		r.saveMark(c)
 		return nil

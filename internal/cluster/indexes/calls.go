@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
@@ -78,13 +79,19 @@ func callShard[A, R any](ctx context.Context, s *Service, t target, n int, o *gr
 	return result, errMoved
 }
 
-// write changes a shard, and returns the rivals of what it adds.
-func (s *Service) write(ctx context.Context, t target, n int, c shard.Changes) ([]globalindex.Entry, error) {
+// write changes a shard, and returns the rivals of its claims.
+func (s *Service) write(ctx context.Context, t target, n int, c shard.Changes) (rivals []globalindex.Entry, err error) {
 	c.Below, c.Unique = t.layout.Below, t.Unique
+	operation := shard.Write
 	if len(c.Claim)+len(c.Add)+len(c.Twice) == 0 {
-		return callShard(ctx, s, t, n, shard.Prune, c)
+		operation = shard.Prune
 	}
-	return callShard(ctx, s, t, n, shard.Write, c)
+	found, err := callShard(ctx, s, t, n, operation, c)
+	for _, r := range found {
+		r.Entry.Place.Key = c.Claim[r.Claim].Place.Key
+		rivals = append(rivals, r.Entry)
+	}
+	return rivals, err
 }
 
 func (s *Service) scan(ctx context.Context, t target, n int, r shard.Range) (shard.Entries, error) {
@@ -121,17 +128,12 @@ func parcels[T any](t target, items []T, placeOf func(*T) *globalindex.Place) (a
 func placeOfEntry(e *globalindex.Entry) *globalindex.Place { return &e.Place }
 
 // writeAll sends entries to their shards. as says what each shard does with them.
-func (s *Service) writeAll(ctx context.Context, t target, entries []globalindex.Entry, as func([]globalindex.Entry) shard.Changes) (rivals []globalindex.Entry, err error) {
+func (s *Service) writeAll(ctx context.Context, t target, entries []globalindex.Entry, as func([]globalindex.Entry) shard.Changes) error {
 	all := parcels(t, entries, placeOfEntry)
-	found := make([][]globalindex.Entry, len(all))
-	err = s.Exec.Each(len(all), parallelCalls, func(i int) (err error) {
-		found[i], err = s.write(ctx, t, all[i].shard, as(all[i].items))
+	return s.Exec.Each(len(all), parallelCalls, func(i int) error {
+		_, err := s.write(ctx, t, all[i].shard, as(all[i].items))
 		return err
 	})
-	for _, some := range found {
-		rivals = append(rivals, some...)
-	}
-	return rivals, err
 }
 
 func adding(entries []globalindex.Entry) shard.Changes   { return shard.Changes{Add: entries} }
@@ -159,6 +161,7 @@ func (s *Service) request(ctx context.Context, object string, g ident.GroupID, q
 type finding struct {
 	rows   []globalindex.Row
 	proof  *globalindex.Entry // that removes the entry. It is nil if there is a row, or if the entry's claim may still be committed
+	early  *globalindex.Entry // a proof that counts only if the group that has reserved the key is gone
 	holder protocol.ID        // see globalindex.Probed
 	locks  bool               // the holder may change the key
 }
@@ -172,8 +175,10 @@ func (s *Service) probe(ctx context.Context, x *globalindex.Index, entries []glo
 			return s.findAbsent(ctx, entries)
 		}
 		found, err := readFindings(entries, answer, err)
-		if err != errBehind {
-			return found, err
+		if err == nil {
+			return found, s.endReservations(ctx, found)
+		} else if err != errBehind {
+			return nil, err
 		}
 		if round == behindRounds {
 			return nil, notReady("an object is being indexed or rewound")
@@ -211,11 +216,35 @@ func readFindings(entries []globalindex.Entry, answer []byte, err error) ([]find
 	found := make([]finding, len(a.Found))
 	for i, f := range a.Found {
 		found[i] = finding{rows: f.Rows, holder: a.Holder, locks: f.Unsettled}
-		if len(f.Rows) == 0 && !f.Unsettled && !a.Stamp.Before(entries[i].Stamp) {
-			found[i].proof = &globalindex.Entry{Place: entries[i].Place, Stamp: a.Stamp}
+		if len(f.Rows) > 0 || f.Unsettled || a.Stamp.Before(entries[i].Stamp) {
+			continue
+		}
+		if proof := (&globalindex.Entry{Place: entries[i].Place, Stamp: a.Stamp}); proof.Disproves(&entries[i]) {
+			found[i].proof = proof
+		} else {
+			proof.Reserved, found[i].early = entries[i].Reserved, proof
 		}
 	}
 	return found, nil
+}
+
+// endReservations completes the proofs for keys that a restore or a recovery has reserved before it failed.
+func (s *Service) endReservations(ctx context.Context, found []finding) error {
+	if !slices.ContainsFunc(found, func(f finding) bool { return f.early != nil }) {
+		return nil
+	}
+	c, err := s.Router.CurrentCatalog(ctx)
+	for i := 0; err == nil && i < len(found); i++ {
+		if early := found[i].early; early != nil && isGone(c, early.Reserved) {
+			found[i].proof = early
+		}
+	}
+	return err
+}
+
+func isGone(c *catalog.Machine, id ident.GroupID) bool {
+	g, exists := c.GroupByID(id)
+	return !exists || g.Phase == catalog.Archived
 }
 
 // findAbsent is probe for an object that does not exist. A group that is still getting its first state has reserved its keys, and has no name yet.
@@ -226,7 +255,7 @@ func (s *Service) findAbsent(ctx context.Context, entries []globalindex.Entry) (
 	}
 	found := make([]finding, len(entries))
 	for i := range entries {
-		if g, exists := c.GroupByID(entries[i].Stamp.Group); !exists || g.Phase == catalog.Archived {
+		if isGone(c, entries[i].Stamp.Group) && isGone(c, entries[i].Reserved) {
 			found[i].proof = &entries[i]
 		}
 	}

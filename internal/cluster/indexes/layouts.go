@@ -107,7 +107,9 @@ func (k *keeper) build(ctx context.Context, t target) error {
 		return err
 	}
 	names := namesOf(c, t.Type, group.Filter{After: t.layout.Cursor}, visitedObjects)
-	if len(names) > 0 {
+	if r := c.Rewind(); t.Unique && r.Stage != catalog.RewindOver && cmp.Or(r.Type, t.Type) == t.Type { // it may have reserved its keys only in older layouts
+		err = errors.New("objects are being rewound")
+	} else if len(names) > 0 {
 		if err = k.sendAll(ctx, t.Type, names, true); err == nil && t.Repair {
 			err = k.repair(ctx, t.Index, names)
 		}

@@ -3,7 +3,6 @@ package indexes
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -107,14 +106,25 @@ func (s *Service) disproveNow(ctx context.Context, x *globalindex.Index, entries
 	if len(unsettled) == 0 {
 		return proofs, nil, err
 	}
-	objects := byObject(unsettled)
-	_ = s.Exec.Each(len(objects), parallelCalls, func(n int) error { // the second look tells whether it has helped
-		e := unsettled[objects[n][0]:][:1]
+	for round := 0; round < nudges && len(unsettled) > 0 && (round == 0 || s.Router.Backoff(ctx, 2*round, nil) == nil); round++ {
+		s.nudge(ctx, x, unsettled)
+		more, left, again := s.disprove(ctx, x, unsettled)
+		proofs, unsettled, err = append(proofs, more...), left, errors.Join(err, again)
+	}
+	return proofs, unsettled, err
+}
+
+// nudges is how often disproveNow asks again. A busy fleet always has some transaction that is about to decide on a key.
+const nudges = 3
+
+// nudge moves the logs of the objects of some entries. Only another look tells whether that has helped.
+func (s *Service) nudge(ctx context.Context, x *globalindex.Index, entries []globalindex.Entry) {
+	objects := byObject(entries)
+	_ = s.Exec.Each(len(objects), parallelCalls, func(n int) error {
+		e := entries[objects[n][0]:][:1]
 		_, err := s.request(ctx, e[0].Place.Object, 0, probeOf(x, e, false))
 		return err
 	})
-	more, unsettled, again := s.disprove(ctx, x, unsettled)
-	return append(proofs, more...), unsettled, errors.Join(err, again)
 }
 
 // Swept counts the entries of a sweep.
@@ -140,7 +150,7 @@ func (s *Service) sweep(ctx context.Context, t target, suspects func(*globalinde
 			if cancel(); failure == nil {
 				failure = err
 			}
-			if _, err := s.writeAll(ctx, t, proofs, removing); err != nil {
+			if err := s.writeAll(ctx, t, proofs, removing); err != nil {
 				return done, err
 			}
 			done.Removed, done.Unsettled = done.Removed+len(proofs), done.Unsettled+len(unsettled)
@@ -156,19 +166,4 @@ func (s *Service) sweep(ctx context.Context, t target, suspects func(*globalinde
 func outlived(c *catalog.Machine, e *globalindex.Entry) bool {
 	g, exists := c.Group(e.Place.Object)
 	return !exists || g.ID != e.Stamp.Group || globalindex.LifeOf(g.Life) != e.Life
-}
-
-// Sweep asks for the row of each entry in all layouts of an index, and removes those that have none.
-func (s *Service) Sweep(ctx context.Context, x *globalindex.Index) (done Swept, err error) {
-	for _, t := range targets(x) {
-		if t.layout.Stage == globalindex.Retired {
-			continue
-		}
-		one, failure := s.sweep(ctx, t, func(*globalindex.Entry) bool { return true })
-		if failure != nil && !errors.Is(failure, errMoved) {
-			err = fmt.Errorf("global index %q of type %q: %w", x.Name, x.Type, failure)
-		}
-		done.Entries, done.Removed, done.Unsettled = max(done.Entries, one.Entries), max(done.Removed, one.Removed), max(done.Unsettled, one.Unsettled)
-	}
-	return done, err
 }

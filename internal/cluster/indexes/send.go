@@ -101,8 +101,8 @@ func (s *Service) publish(ctx context.Context, x *globalindex.Index, c *globalin
 		var err error
 		if !x.Unique && len(c.Add)+len(c.Remove) < 100 && len(c.Add) > 0 { // all go to one shard
 			_, err = s.write(ctx, t, t.shardOf(&c.Add[0].Place), shard.Changes{Remove: c.Remove, Add: c.Add})
-		} else if _, err = s.writeAll(ctx, t, c.Add, adding); err == nil || errors.Is(err, errMoved) {
-			_, err = s.writeAll(ctx, t, c.Remove, removing)
+		} else if err = s.writeAll(ctx, t, c.Add, adding); err == nil || errors.Is(err, errMoved) {
+			err = s.writeAll(ctx, t, c.Remove, removing)
 		}
 		if err == nil {
 			err = s.contest(ctx, t, c.Twice)

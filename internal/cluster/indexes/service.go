@@ -6,6 +6,8 @@
 //	send.go        passing the changes of an object to the shards
 //	lookup.go      lookups; page.go has pages
 //	prune.go       removing the entries of rows that are gone
+//	reserve.go     the keys of rewinds and restores; first_state.go reads those of a group that begins with a state
+//	forget.go      what an erase needs
 //	duplicates.go  keys that several rows have
 //	keeper.go      what the catalog's leader does; declare.go follows the builds, and layouts.go builds and removes layouts
 //	status.go      the state of indexes, for operators; show.go has their keys and rows

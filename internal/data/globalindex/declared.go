@@ -5,6 +5,7 @@
 //	record.go       what the catalog records, and the part of it that objects follow
 //	entry.go        entries, and the stamps that order their changes
 //	claims.go       the keys that an evaluation takes, and the verdicts on them
+//	shift.go        the keys that a rewind or a restore changes
 //	inquiry.go      what a node asks an object; audit.go serves an operator's check
 //	read.go         what a caller asks a node
 package globalindex

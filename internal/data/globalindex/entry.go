@@ -55,6 +55,25 @@ type Entry struct {
 	Place Place  `msgpack:"p"`
 	Stamp Stamp  `msgpack:"s"`
 	Life  uint64 `msgpack:"l,omitempty"` // see LifeOf
+	// Reserved is a group that is to get the object's name, and has the key in its first state. An earlier group of the name cannot speak for it. In a
+	// proof, it says that this group has been asked or is gone.
+	Reserved ident.GroupID `msgpack:"r,omitempty"`
+}
+
+// Disproves reports whether a proof removes an entry of the same place.
+func (proof *Entry) Disproves(e *Entry) bool {
+	return !proof.Stamp.Before(e.Stamp) && e.Reserved <= max(proof.Stamp.Group, proof.Reserved)
+}
+
+// Merged returns the entry that stands for two of the same place. It has the later stamp and the later reservation.
+func (e Entry) Merged(o Entry) Entry {
+	if e.Stamp.Before(o.Stamp) {
+		e.Stamp, e.Life = o.Stamp, o.Life
+	}
+	if e.Reserved = max(e.Reserved, o.Reserved); e.Reserved <= e.Stamp.Group {
+		e.Reserved = 0
+	}
+	return e
 }
 
 // LifeOf counts how often an object has ended, from the life in its ledger or in the catalog. A command runs just before it wakes its object, so that

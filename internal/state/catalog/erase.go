@@ -2,11 +2,13 @@ package catalog
 
 import "fmt"
 
-// The settings of erases. The last two have an Erase as text, and only the catalog's leader sets them.
+// The settings of erases. The catalog's leader sets all but the first. The next two have an Erase as text.
 const (
 	eraseWantedKey    = "erase/wanted"
 	eraseBegunKey     = "erase/begun"
 	eraseCompletedKey = "erase/completed"
+	eraseSweepingKey  = "erase/sweeping"
+	eraseUnsweptKey   = "erase/unswept"
 )
 
 // Erase identifies one erase of the fleet. The zero value stands for none. A recovered catalog may repeat a number, with another time.
@@ -36,6 +38,16 @@ func (e Erase) Begin() Command {
 	return &SetSettings{Settings: map[string]string{eraseBegunKey: e.String(), eraseWantedKey: ""}}
 }
 
+// BeginSweeping is Begin for a fleet that has global indexes, or whose last erase they have blocked. The nodes wait for EraseSwept.
+func (e Erase) BeginSweeping() Command {
+	return &SetSettings{Settings: map[string]string{eraseBegunKey: e.String(), eraseWantedKey: "", eraseSweepingKey: "yes", eraseUnsweptKey: ""}}
+}
+
+// EraseSwept returns the command which records that the global indexes have no deleted keys, or why they may.
+func EraseSwept(failure string) Command {
+	return &SetSettings{Settings: map[string]string{eraseSweepingKey: "", eraseUnsweptKey: failure}}
+}
+
 // Complete returns the command which records that all nodes have carried out e.
 func (e Erase) Complete() Command {
 	return &SetSettings{Settings: map[string]string{eraseCompletedKey: e.String()}}
@@ -45,6 +57,9 @@ func (e Erase) Complete() Command {
 type Erases struct {
 	Begun, Completed Erase
 	Wanted           bool
+	// Sweeping says that the newest erase waits for the global indexes. Unswept says why it has gone on without them, so that it cannot be completed.
+	Sweeping bool
+	Unswept  string
 }
 
 // Open reports whether the newest erase is not complete.
@@ -54,5 +69,8 @@ func (e Erases) Open() bool { return e.Begun != e.Completed }
 func (m *Machine) Erases() Erases {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return Erases{ParseErase(m.settings[eraseBegunKey]), ParseErase(m.settings[eraseCompletedKey]), m.settings[eraseWantedKey] != ""}
+	return Erases{
+		Begun: ParseErase(m.settings[eraseBegunKey]), Completed: ParseErase(m.settings[eraseCompletedKey]), Wanted: m.settings[eraseWantedKey] != "",
+		Sweeping: m.settings[eraseSweepingKey] != "", Unswept: m.settings[eraseUnsweptKey],
+	}
 }

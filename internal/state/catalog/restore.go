@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
 // A Restore is the record of a restore from a backup that is not complete, or whose effects are paused. It is kept among the settings, so
@@ -40,9 +42,9 @@ func (r Restore) selects(name, typeName string) bool {
 	return (len(r.Names) == 0 || slices.Contains(r.Names, name)) && strings.HasPrefix(name, r.Prefix) && (r.Type == "" || r.Type == typeName)
 }
 
-// Covers reports whether a group belongs to the restore. In a fleet that is restored as a whole, all groups do.
+// Covers reports whether a group belongs to the restore. In a fleet that is restored as a whole, all groups do but the shards of its indexes.
 func (r Restore) Covers(g *Group) bool {
-	return r.Whole() || r.selects(g.Name, g.Type) && strings.HasPrefix(g.Recovered, RestoredFrom(r.Backup))
+	return r.Whole() && g.Type != globalindex.ShardType || !r.Whole() && r.selects(g.Name, g.Type) && strings.HasPrefix(g.Recovered, RestoredFrom(r.Backup))
 }
 
 // Key returns the key of the setting. A restore that is repeated has the same one.

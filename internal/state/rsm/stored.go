@@ -25,6 +25,7 @@ type Stored struct {
 	// Whole says that the machine's part has every field that its writer knew. Only objects that have run a command promise that.
 	Whole bool
 
+	blank   bool // it is an object on which no command has succeeded
 	state   State
 	changes [][]byte // of the state, by Commit
 }
@@ -35,7 +36,7 @@ func ReadStored(snapshot io.Reader, name string) (*Stored, error) {
 	s.state.Init(program.Identity{Name: name}, group.Config{}, 0, 0)
 	h, err := s.state.readHead(snapshot, false)
 	s.Ledger, s.HasRows, s.Whole = &s.state.Ledger, s.state.rowsFollow, err == nil && h.isObject && !h.blank
-	s.Gone = s.state.Sealed == lifecycle.EndedSeal || s.Dormant()
+	s.Gone, s.blank = s.state.Sealed == lifecycle.EndedSeal || s.Dormant(), err == nil && h.blank
 	return s, err
 }
 

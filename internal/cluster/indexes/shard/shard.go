@@ -48,11 +48,17 @@ type Changes struct {
 	Remove []globalindex.Entry `msgpack:"r,omitempty"` // proofs
 	// Claim adds entries only for keys that no other object has an entry for. The result has those other entries.
 	Claim []globalindex.Entry `msgpack:"c,omitempty"`
-	// Add adds entries in any case. With Unique, the result has the entries of other objects for their keys, which are contested from then on.
+	// Add adds entries in any case. With Unique, keys that other objects have entries for are contested from then on.
 	Add    []globalindex.Entry `msgpack:"a,omitempty"`
 	Unique bool                `msgpack:"u,omitempty"`
 	Twice  [][]byte            `msgpack:"t,omitempty"` // more keys that are contested
 	Settle []Contest           `msgpack:"s,omitempty"` // these end, unless they have had another reason since
+}
+
+// A Rival is the entry of another object for the key of a claim. It lacks that key, because a session keeps its results, where no erase reaches them.
+type Rival struct {
+	Claim int               `msgpack:"c"` // its position
+	Entry globalindex.Entry `msgpack:"e"`
 }
 
 // A writer is one command.
@@ -61,10 +67,11 @@ type writer struct {
 	entries  group.Rows[globalindex.Place, globalindex.Entry]
 	contests group.Rows[[]byte, Contest]
 	index    uint64
-	rivals   []globalindex.Entry
+	claims   int // so far
+	rivals   []Rival
 }
 
-func write(meta group.Meta, s *State, c Changes) (rivals []globalindex.Entry, err error) {
+func write(meta group.Meta, s *State, c Changes) (rivals []Rival, err error) {
 	if meta.Group >= c.Below {
 		return nil, ErrReplaced
 	}
@@ -92,7 +99,7 @@ func sizeOf(e globalindex.Entry) int64 {
 
 func (w *writer) remove(proof globalindex.Entry) error {
 	e, found, err := w.entries.Get(proof.Place)
-	if !found || proof.Stamp.Before(e.Stamp) {
+	if !found || !proof.Disproves(&e) {
 		return err
 	}
 	w.state.Bytes -= sizeOf(e)
@@ -100,41 +107,47 @@ func (w *writer) remove(proof globalindex.Entry) error {
 	return err
 }
 
-// put keeps the later of two stamps.
 func (w *writer) put(e globalindex.Entry) error {
 	old, found, err := w.entries.Get(e.Place)
-	if err != nil || found && !old.Stamp.Before(e.Stamp) {
+	if err != nil {
 		return err
 	}
 	if !found {
 		w.state.Bytes += sizeOf(e)
+	} else if e = old.Merged(e); e.Stamp == old.Stamp && e.Reserved == old.Reserved {
+		return nil
 	}
 	return w.entries.Put(e)
 }
 
-// noteRivals reports whether other objects have entries for the key of one.
-func (w *writer) noteRivals(e globalindex.Entry) (found bool, err error) {
+// others returns the entries of other objects for the key of one.
+func (w *writer) others(e globalindex.Entry) (found []globalindex.Entry, err error) {
 	for other, err := range w.entries.Match(e.Place, 1).All() {
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 		if other.Place.Object != e.Place.Object {
-			w.rivals, found = append(w.rivals, other), true
+			found = append(found, other)
 		}
 	}
 	return found, nil
 }
 
 func (w *writer) claim(e globalindex.Entry) error {
-	if taken, err := w.noteRivals(e); taken || err != nil {
+	others, err := w.others(e)
+	for _, other := range others {
+		other.Place.Key = nil
+		w.rivals = append(w.rivals, Rival{w.claims, other})
+	}
+	if w.claims++; len(others) > 0 || err != nil {
 		return err
 	}
 	return w.put(e)
 }
 
 func (w *writer) force(e globalindex.Entry) error {
-	taken, err := w.noteRivals(e)
-	if taken {
+	others, err := w.others(e)
+	if len(others) > 0 {
 		err = w.contest(e.Place.Key)
 	}
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // audit trusts nothing but the rows and this build's key function.
 func (v *view) audit(q *globalindex.Audit) (a globalindex.Audited, err error) {
 	x := q.Shape
-	if v.Ledger.Dormant() || isCopy(v.State) {
+	if v.Ledger.Dormant() || v.Ledger.IsCopy(v.Name) {
 		return a, nil
 	}
 	kept := followed(v.State, nil).Find(x.Name)

@@ -16,7 +16,7 @@ var maxQueueBytes int64 = 64 << 20
 
 // Changed implements tables.Observer. The table is empty for the state.
 func (s *Stage) Changed(c tables.Change) error {
-	if isCopy(&s.Draft.State) || bytes.Equal(c.Old, c.New) {
+	if s.Draft.State.Ledger.IsCopy(s.Draft.State.Name) || bytes.Equal(c.Old, c.New) {
 		return nil
 	}
 	if !c.Rewinds && (s.isUnsure() || s.policy == nil && s.mustAdopt(s.fleet) && !s.Draft.IsTrial) {

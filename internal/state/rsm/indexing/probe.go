@@ -18,6 +18,8 @@ func committed(s *trial.State) *view {
 func Answer(s *trial.State, inquiry []byte) ([]byte, error) {
 	q, err := globalindex.InquiryFormat.Borrow(inquiry)
 	switch {
+	case err == nil && q.Probe != nil && s.Object == nil && s.Loaded: // its first state becomes that of an object with the next entry
+		return globalindex.ProbedFormat.Append(nil, globalindex.Probed{Behind: true}), nil
 	case err == nil && q.Probe != nil:
 		return globalindex.ProbedFormat.Append(make([]byte, 0, 256), committed(s).probeWithProof(q.Probe)), nil
 	case err == nil && q.Audit != nil:

@@ -98,16 +98,10 @@ func followed(s *trial.State, known *globalindex.Policy) *globalindex.Policy {
 	return p
 }
 
-// isCopy reports whether the object was restored under another name, and so stays outside all indexes.
-func isCopy(s *trial.State) bool {
-	original := s.Ledger.Get(ledger.CopyKey)
-	return original != nil && string(original) != s.Name
-}
-
 // empty reports whether the object has no rows for an index. Those of an object that has ended may still wait for their burial.
 func (v *view) empty(x globalindex.Shape) bool {
 	switch {
-	case v.Ledger.Dormant(), isCopy(v.State):
+	case v.Ledger.Dormant(), v.Ledger.IsCopy(v.Name):
 		return true
 	case x.Table == "":
 		return len(v.data) == 0

@@ -222,6 +222,12 @@ func (l *Ledger) Dormant() bool { return l.Used() && l.dormant }
 // Frozen reports whether a rewind holds the object.
 func (l *Ledger) Frozen() bool { return l.Used() && l.frozen }
 
+// IsCopy reports whether the object with a name was restored from another one, and so stays outside all global indexes.
+func (l *Ledger) IsCopy(name string) bool {
+	original := l.Get(CopyKey)
+	return original != nil && string(original) != name
+}
+
 // Life returns how often the group has become dormant and was woken.
 func (l *Ledger) Life() uint64 {
 	if !l.Used() {

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
@@ -22,6 +23,10 @@ type History struct {
 	history.Record
 	Rows    *rows.Memory
 	Dormant bool
+	// These are for entries in global indexes. Stamp is that of the next log entry.
+	IsCopy bool
+	Stamp  globalindex.Stamp
+	Life   uint64
 
 	data    []byte
 	timers  map[string]*timers.Timer // by the keys of their versions
@@ -52,6 +57,7 @@ func (s Reader) Pinned(at int64, members Members) (*History, error) {
 		Record: *r, Rows: s.Object.PinnedRows(), Dormant: s.Ledger.Dormant(), data: s.Object.Data(), timers: make(map[string]*timers.Timer),
 		typ: s.Type, schema: cmp.Or(s.Build.Schema(), new(tables.Schema)), members: members, build: s.Build.Definition(),
 	}
+	h.IsCopy, h.Stamp, h.Life = s.Ledger.IsCopy(s.Name), globalindex.Stamp{Group: s.Group, Index: s.Index + 1}, globalindex.LifeOf(s.Ledger.Life())
 	_, h.misfit = s.Object.KeyStatus()
 	for t := range s.Timers.All() {
 		h.timers[string(binfmt.AppendStrings(nil, t.Operation, t.Key))] = t

@@ -1,0 +1,157 @@
+package indexes
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/pipe"
+	"github.com/raftfleet/raftfleet/internal/cluster/control"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+// A group that begins with a state reserves its unique keys before it gets its name. Its pass later sends all other entries.
+
+// declaredUnique returns the unique indexes that this build has for a type.
+func (s *Service) declaredUnique(typeName string) []*globalindex.Declared {
+	return slices.DeleteFunc(slices.Clone(globalindex.Of(s.definitionOf(typeName))), func(d *globalindex.Declared) bool { return !d.Unique })
+}
+
+// Load implements control.Indexes.
+func (s *Service) Load(ctx context.Context, g *catalog.Group, rule control.KeyRule, state io.Reader, load func(io.Reader) error) error {
+	var keys []*rsm.UniqueKeys
+	var unread error
+	declared := s.declaredUnique(g.Type)
+	if len(declared) == 0 {
+		if err := load(state); err != nil {
+			return err
+		}
+	} else {
+		reader := pipe.To(func(r io.Reader) { keys, unread = rsm.ReadUniqueKeys(r, g.Name, declared) })
+		err := load(io.TeeReader(state, reader))
+		if reader.Close(); err != nil {
+			return err
+		}
+	}
+	err := unread
+	if err == nil {
+		err = s.reserveFirst(ctx, g, rule, keys)
+	}
+	if err != nil && rule == control.ReserveIfPossible {
+		s.Log.Warn("a group begins without reserving its unique keys, so lookups may miss them until it is indexed", "group", g.Name, "error", err)
+		return nil
+	}
+	return err
+}
+
+func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule control.KeyRule, keys []*rsm.UniqueKeys) error {
+	// A layout that is newer than the group waits for it, see keeper.build. So the records need only be as new as the group.
+	if c := s.Catalog.Load(); c == nil && len(keys) > 0 || c != nil && c.NextGroup() <= g.ID {
+		if _, _, err := s.current(ctx); err != nil {
+			return fmt.Errorf("read the fleet's global indexes: %w", err)
+		}
+	}
+	all, err := s.shiftsOf(g.Name, g.Type, g.ID, keys, rule == control.RefuseDuplicates)
+	for _, shifts := range all {
+		ctx := ctx
+		if rule == control.ReserveIfPossible {
+			limited, cancel := s.Exec.WithTimeout(ctx, claimTime+time.Duration(len(shifts.All))*time.Millisecond)
+			defer cancel()
+			ctx = limited
+		}
+		if err := s.Reserve(ctx, shifts); err != nil {
+			return err
+		}
+		if rule == control.RefuseDuplicates {
+			if err := s.refuseConflicts(ctx, shifts, func(string) bool { return false }); err != nil {
+				return err
+			}
+		}
+	}
+	return err
+}
+
+// shiftsOf returns the keys of a first state in the fleet's unique indexes. Unless it is strict, it leaves out those that this build cannot compute.
+func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.UniqueKeys, strict bool) (all []globalindex.Shifts, err error) {
+	for _, shape := range s.UniqueShapes()[typeName] {
+		i := slices.IndexFunc(keys, func(k *rsm.UniqueKeys) bool { return k.Shape == shape })
+		if i < 0 {
+			err = fmt.Errorf("the build of this node lacks the unique global index %q, or computes other keys: finish the deploy: %w: %w", shape.Name, group.ErrStateMismatch, catalog.ErrRefused)
+			continue
+		}
+		unfit, shifts := keys[i].Unreadable, globalindex.Shifts{Type: typeName, Shape: shape}
+		for _, key := range slices.Sorted(maps.Keys(keys[i].Rows)) {
+			e := globalindex.Entry{Place: globalindex.Place{Key: []byte(key), Object: name}, Reserved: g}
+			if err := e.Place.Check(); err != nil {
+				unfit = err
+				continue
+			}
+			shifts.All = append(shifts.All, globalindex.Shift{Entry: e, Rows: keys[i].Rows[key], Replaces: true})
+		}
+		if unfit != nil && strict {
+			return nil, fmt.Errorf("a row does not fit the unique global index %q: %w: %w", shape.Name, unfit, catalog.ErrRefused)
+		}
+		all = append(all, shifts)
+	}
+	return all, err
+}
+
+func (s *Service) refuseConflicts(ctx context.Context, of globalindex.Shifts, held func(string) bool) error {
+	found, err := s.Conflicts(ctx, of, held)
+	if len(found) > 0 {
+		return fmt.Errorf("%w: change or delete the other row first: %w", found[0].Err, catalog.ErrRefused)
+	}
+	return err
+}
+
+// Rehearse implements control.Indexes.
+func (s *Service) Rehearse(types []string) func(ctx context.Context, name, typeName string, state io.Reader) error {
+	unique := s.UniqueShapes()
+	if !slices.ContainsFunc(types, func(t string) bool { return unique[t] != nil }) {
+		return nil
+	}
+	return (&rehearsal{Service: s, seen: make(map[[3]string]bool)}).check
+}
+
+// A rehearsal checks the states of a restore against the fleet and against each other.
+type rehearsal struct {
+	*Service
+	mu   sync.Mutex
+	seen map[[3]string]bool // type, index and key
+}
+
+func (r *rehearsal) check(ctx context.Context, name, typeName string, state io.Reader) (err error) {
+	var keys []*rsm.UniqueKeys
+	if declared := r.declaredUnique(typeName); len(declared) > 0 {
+		if keys, err = rsm.ReadUniqueKeys(state, name, declared); err != nil {
+			return err
+		}
+	}
+	all, err := r.shiftsOf(name, typeName, 0, keys, true)
+	for i := 0; i < len(all) && err == nil; i++ {
+		r.noteKeys(all[i])
+		err = r.refuseConflicts(ctx, all[i], nil)
+	}
+	return err
+}
+
+// noteKeys counts another row for each key that an earlier state has too.
+func (r *rehearsal) noteKeys(of globalindex.Shifts) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range of.All {
+		key := [3]string{of.Type, of.Shape.Name, string(of.All[i].Place.Key)}
+		if r.seen[key] {
+			of.All[i].Rows++
+		}
+		r.seen[key] = true
+	}
+}

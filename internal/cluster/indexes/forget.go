@@ -1,0 +1,65 @@
+package indexes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+)
+
+// Any reports whether the fleet has an index, as far as this node knows.
+func (s *Service) Any() bool {
+	records := s.Catalog.Indexes()
+	for i := 0; records != nil && i < len(records.All); i++ {
+		if !records.All[i].Dropped {
+			return true
+		}
+	}
+	return false
+}
+
+// Forget returns nil when no shard and no queue has a key of a row that was deleted or overwritten before the call. It asks every object of an indexed type.
+func (s *Service) Forget(ctx context.Context) error {
+	c, records, err := s.current(ctx)
+	if err != nil {
+		return err
+	}
+	sent := make(map[string]bool) // by type
+	for _, x := range records.All {
+		if x.Dropped {
+			continue
+		}
+		if !sent[x.Type] {
+			sent[x.Type], err = true, s.sendAll(ctx, x.Type, namesOf(c, x.Type, group.Filter{}, math.MaxInt), true)
+		}
+		if err == nil {
+			err = s.forget(ctx, x)
+		}
+		if err != nil {
+			return fmt.Errorf("global index %q of type %q: %w", x.Name, x.Type, err)
+		}
+	}
+	return nil
+}
+
+func (s *Service) forget(ctx context.Context, x *globalindex.Index) error {
+	if x.At(globalindex.Retired) != nil {
+		return errors.New("its old shards are not removed yet")
+	}
+	for _, t := range targets(x) {
+		done, err := s.sweep(ctx, t, func(*globalindex.Entry) bool { return true })
+		if err == nil && done.Unsettled > 0 {
+			err = fmt.Errorf("%d keys without rows are held by a transaction, a rewind or a restore", done.Unsettled)
+		}
+		if err == nil && t.Unique { // a contest has its key too
+			_, _, err = s.duplicates(ctx, t, math.MaxInt)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
