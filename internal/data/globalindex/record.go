@@ -70,9 +70,10 @@ const (
 	Retired // its shards are being removed
 )
 
-// ShardName returns the name of one of a layout's shards.
+// ShardName returns the name of one of a layout's shards. Two types may have an index of one name, and their layouts may begin in the same microsecond.
 func (x *Index) ShardName(l *Layout, shard int) string {
-	return ShardType + "/" + x.Name + "/" + strconv.FormatUint(l.ID, 36) + "/" + strconv.Itoa(shard)
+	ofType := strconv.FormatUint(xxhash.Sum64String(x.Type)>>24, 36)
+	return ShardType + "/" + x.Name + "/" + ofType + "-" + strconv.FormatUint(l.ID, 36) + "/" + strconv.Itoa(shard)
 }
 
 // ShardOf returns the shard of an entry. A unique index needs all entries of a key in one place. Any other is spread by object, so that neither a
