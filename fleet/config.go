@@ -24,6 +24,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/node/machine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -392,6 +393,9 @@ func (c Config) Validate() error {
 	}
 	timeout := c.Defaults.WithDefaults().ElectionTimeout
 	for _, t := range c.Types {
+		if t.TypeName() == globalindex.ShardType {
+			return fmt.Errorf("fleet: Config.Types has the type %q, which is that of the shards of global indexes: choose another name", t.TypeName())
+		}
 		if d := typedef.Of(t); d != nil && d.Lease() > 0 && d.Lease() >= timeout-engine.LeaseMargin {
 			return fmt.Errorf("fleet: the LeaseDrift of type %q is %v, which leaves no time for a lease: keep it more than %v below "+
 				"Config.Defaults.ElectionTimeout (%v)", t.TypeName(), d.Lease(), engine.LeaseMargin, timeout)

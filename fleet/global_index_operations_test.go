@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -179,5 +180,72 @@ func TestAnOperatorDropsAnIndexAfterARollback(t *testing.T) {
 		if err := o.n.AwaitIndex(o.ctx, "club", "email"); !errors.Is(err, group.ErrInvalidArgument) {
 			t.Fatalf("a wait for a dropped index: %v", err)
 		}
+	})
+}
+
+// reports waits until the status has exactly these kinds of problems with indexes or effects, and returns the last one.
+func (o indexOperator) reports(kinds ...string) (last view.Problem) {
+	o.Helper()
+	var got []string
+	for range 90 {
+		s, err := o.n.Status(o.ctx)
+		o.must(err)
+		got = nil
+		for _, p := range s.Problems {
+			if strings.Contains(p.Kind, "index") || strings.Contains(p.Kind, "effect") {
+				got, last = append(got, p.Kind), p
+			}
+		}
+		if got = slices.Compact(slices.Sorted(slices.Values(got))); slices.Equal(got, kinds) {
+			return last
+		}
+		time.Sleep(10 * time.Second)
+	}
+	o.Fatalf("the problems are %v, want %v", got, kinds)
+	return last
+}
+
+func TestTheStatusReportsTroubleWithIndexes(t *testing.T) {
+	build := func(age func(clubMember) int) *clubs {
+		c := newClubs()
+		c.byEmail = group.GlobalIndex(c.members, "email", func(m clubMember) string { return m.Email }).Unique().Shards(1)
+		c.byAge = group.GlobalIndex(c.members, "age", age).Shards(1)
+		return c
+	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		old, fixed := newClubs(), build(func(m clubMember) int { return m.Age })
+		broken := build(func(m clubMember) int { return m.Age + 0/(m.Age-77) })
+		f := fleettest.Start(t, 2, old)
+		deploy := func(c *clubs, nodes ...int) indexOperator {
+			for _, n := range nodes {
+				f.Deploy(n, c)
+			}
+			return operateClubs(t, c, f.Node(0))
+		}
+		o := deploy(old)
+		o.joins("a", clubMember{1, "ann", 77}, nil)
+		o.joins("b", clubMember{1, "ann", 30}, nil)
+		o = deploy(broken, 0)
+		if o.reports("global_index_differs"); o.listed("age").State != view.IndexWaiting || len(o.listed("age").Lacking) != 1 {
+			t.Fatalf("%+v", o.listed("age"))
+		}
+		o = deploy(broken, 1)
+		if o.reports("global_index_lag", "global_index_stuck"); o.listed("age").Waits == "" || o.listed("age").Lag < 30 {
+			t.Fatalf("%+v", o.listed("age"))
+		}
+		o = deploy(fixed, 0, 1)
+		if p := o.reports(view.ProblemIndexDuplicates); strings.Contains(fmt.Sprint(p), "ann") {
+			t.Fatalf("it shows the key: %+v", p)
+		}
+		o.joins("b", clubMember{1, "bob", 30}, nil)
+		o.awaits("email", "age")
+		o.reports()
+
+		o.joins("b", clubMember{2, "cy", 31}, nil)
+		if n, err := o.n.CancelEffects(o.ctx, view.EffectFilter{Group: "b"}); n != 1 || err != nil {
+			t.Fatalf("it cancels %d effects, %v", n, err)
+		}
+		o.eventually("the index has the row although its effect was canceled", func() bool { return o.listed("age").Entries == 3 })
+		deploy(old, 0, 1).reports("global_index_unknown")
 	})
 }

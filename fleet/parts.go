@@ -125,7 +125,7 @@ func (n *Node) tie() {
 	// The admin API listens before the log is read, so the metrics and the inspector exist before what they show.
 	n.metrics.Sources = metrics.Sources{
 		Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Effects: n.host.Effects,
-		Wal: n.wal, Courier: n.courier, Backups: n.backups, Scrubber: n.scrubber, Eraser: n.eraser,
+		Wal: n.wal, Courier: n.courier, Backups: n.backups, Scrubber: n.scrubber, Eraser: n.eraser, Indexes: n.indexes,
 		MemberMemory: n.cfg.MemberMemory, InMemory: n.cfg.InMemory,
 	}
 	*n.inspector = diagnostics.Inspector{

@@ -55,6 +55,7 @@ func newDoctor(a *app) *cobra.Command {
 			}
 			if s.Joining == nil {
 				a.examineBalance(ctx, &d, &s)
+				a.addDuplicates(ctx, s.Problems)
 			}
 			d.examine(&s)
 			if a.json() {

@@ -129,6 +129,36 @@ func newIndexDuplicates(a *app) *cobra.Command {
 	})
 }
 
+func (a *app) firstDuplicates(ctx context.Context, x *view.GlobalIndex) (view.IndexRows, error) {
+	return fetch(ctx, a, func(ctx context.Context, c *httpapi.Client) (view.IndexRows, error) {
+		return c.IndexDuplicates(ctx, x.Type, x.Name, 5)
+	})
+}
+
+// addDuplicates adds the first keys and their objects to the problems of indexes with duplicates, if the token may see them.
+func (a *app) addDuplicates(ctx context.Context, problems []view.Problem) {
+	for i := range problems {
+		p := &problems[i]
+		if p.Kind != view.ProblemIndexDuplicates {
+			continue
+		}
+		all, _ := ask(ctx, a, api.Indexes, api.About{}) // without an answer, the remedy says how to get the list
+		at := slices.IndexFunc(all, func(x view.GlobalIndex) bool { return x.Type+"/"+x.Name == p.Thing })
+		if at < 0 {
+			continue
+		}
+		found, _ := a.firstDuplicates(ctx, &all[at])
+		var keys []string
+		places := make(map[string][]string)
+		for _, r := range found.Rows {
+			keys, places[r.Key] = append(keys, r.Key), append(places[r.Key], r.Object+textIf(r.RowKey != "", " (row "+r.RowKey+")"))
+		}
+		for _, key := range slices.Compact(keys) {
+			p.Reason += "; " + key + " in " + strings.Join(places[key][:min(len(places[key]), 4)], ", ") + textIf(len(places[key]) > 4, " and more")
+		}
+	}
+}
+
 // indexWords names the index in the arguments of a command, and indexCommand returns another command for it.
 func indexWords(args []string) string { return fmt.Sprintf("index %s of type %s", args[1], args[0]) }
 
@@ -170,7 +200,7 @@ func (a *app) printIndexCheck(v *view.IndexCheck, args []string) error {
 	if a.json() {
 		return a.printJSON(v)
 	}
-	err := a.say(nil, "%schecked %s in %s; entries: %d, and %d without rows were removed%s", textIf(v.OK(), indexWords(args)+" matches its rows: "),
+	err := a.say(nil, "%schecked %s in %s; entries: %d; stale entries removed: %d%s", textIf(v.OK(), indexWords(args)+" matches its rows: "),
 		plural(v.Keys, "key"), plural(v.Objects, "object"), v.Entries, v.Removed, textIf(v.Undecided > 0, "; "+plural(v.Undecided, "key")+" changed too often to be checked"))
 	g := &grid{header: []string{"FAULT", "KEY", "OBJECT", "ROW"}}
 	for _, f := range v.Faults {
@@ -259,8 +289,12 @@ func (a *app) awaitIndexReady(ctx context.Context, limit time.Duration, args []s
 		if i < 0 {
 			return true, err
 		}
-		if all[i].State == view.IndexDuplicates {
-			return true, failure(indexWords(args)+" has duplicates", "change or delete the rows that this lists: "+indexCommand("duplicates", args), httpapi.KindUnhealthy)
+		if all[i].State == view.IndexDuplicates { // the state is a moment old, and they may just have been fixed
+			if found, err := a.firstDuplicates(ctx, &all[i]); err != nil && !isTemporary(err) {
+				return true, err
+			} else if len(found.Rows) > 0 {
+				return true, failure(indexWords(args)+" has duplicates", "change or delete the rows that this lists: "+indexCommand("duplicates", args), httpapi.KindUnhealthy)
+			}
 		}
 		state = strings.TrimSuffix(all[i].State+": "+indexNote(&all[i]), ": ")
 		a.progress(state)

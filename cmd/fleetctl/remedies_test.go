@@ -177,6 +177,8 @@ var scenarios = map[string]scenario{
 
 // followedElsewhere has the tests of this package and of package fleet that follow a remedy, because the problem cannot be caused from outside.
 var followedElsewhere = map[string]string{
+	"problemsOfIndex: index drop":            "TestAnOperatorDropsAnIndexAfterARollback",
+	"lagProblems: index rebuild":             "TestVerifyFindsLostEntriesAndRebuildRepairsThem",
 	"tableProblem: history keep":             "TestAShortHistoryFillsAgainAfterItsLimitIsRaised",
 	"RestoreProblems: backup restore":        "TestHazard63_NothingActsUntilARestoreIsComplete",
 	"RestoreProblems: backup accept":         "TestARestoreIsAcceptedAsItIs",
@@ -194,6 +196,7 @@ var followedElsewhere = map[string]string{
 
 // onlyShows has the commands that change nothing.
 var onlyShows = []string{"effect ls", "message ls", "group ls", "group show", "group rows", "balance status", "balance moves", "balance limits", "node check", "node show",
+	"index ls", "index duplicates",
 	"history", "rewind", // see TestTheRemediesOfHistoryCanBeFollowed
 }
 

@@ -12,6 +12,9 @@ const (
 	IndexDropping   = "dropping"
 )
 
+// ProblemIndexDuplicates is the Kind of the [Problem] of a global index with duplicates. Its Thing is the type, a slash and the name.
+const ProblemIndexDuplicates = "global_index_duplicates"
+
 // A GlobalIndex is one that the fleet has, or that the build of some node declares. It has no keys and no rows.
 type GlobalIndex struct {
 	Type   string `json:"type"`

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/statejson"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -214,6 +215,9 @@ func pageOf(c *catalog.Machine, about api.About, on ident.NodeID) (out []*catalo
 }
 
 func addMatching(out []*catalog.Group, g *catalog.Group, about api.About, on ident.NodeID) []*catalog.Group {
+	if about.Names && about.Type == "" && g.Type == globalindex.ShardType { // programs go through these names as their own
+		return out
+	}
 	if _, member := catalog.MemberOn(g.Configured(), on); (about.Type == "" || g.Type == about.Type) && (on == 0 || member) && !g.Lingers() {
 		return append(out, g)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -49,7 +50,9 @@ func (in *Inspector) nodeDetail(ctx context.Context, c *catalog.Machine, about a
 	d := view.NodeDetail{Node: in.viewNode(found, catalog.NamesOf(c.Nodes()), c.Members()[found.ID], table), NotReady: []view.NotReady{}, Problems: append([]view.Problem{}, table.problems[found.ID]...)}
 	if found.Build != nil {
 		for _, t := range found.Build.Types {
-			d.Types = append(d.Types, view.NodeType{Name: t.Name, Behavior: t.Behavior, Commands: slices.Clone(t.Commands), Queries: slices.Clone(t.Queries)})
+			if t.Name != globalindex.ShardType {
+				d.Types = append(d.Types, view.NodeType{Name: t.Name, Behavior: t.Behavior, Commands: slices.Clone(t.Commands), Queries: slices.Clone(t.Queries)})
+			}
 		}
 	}
 	here := slices.DeleteFunc(in.minorities.suspects(c, table, in.Peers.Hears), func(g *catalog.Group) bool {

@@ -194,6 +194,7 @@ func (in *Inspector) OwnProblems() []view.Problem {
 	}
 	out = append(out, in.memberProblems()...)
 	out = append(out, in.udpProblems()...)
+	out = append(out, in.indexProblems()...)
 	out = append(out, in.NodeProblems()...)
 	out = append(out, in.copyProblems()...)
 	return append(out, in.foreignProblems()...)

@@ -2,16 +2,19 @@ package diagnostics
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 )
 
 const effectFailing = "effect_failing"
 
-// effectProblems returns one problem for each cause.
+// effectProblems returns one problem for each cause, except those that lagProblems reports.
 func effectProblems(causes effects.Causes) (out []view.Problem) {
+	causes = slices.DeleteFunc(causes, func(c effects.Cause) bool { return c.Example.Action == globalindex.Reserved })
 	for _, c := range causes[:min(len(causes), maxProblems)] {
 		e := c.Example
 		reason := fmt.Sprintf("its effect %s with the key %q has failed %s: %s", e.Action, e.Key, count(e.Failures, "time"), firstLine(e.Error))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 )
@@ -15,6 +16,9 @@ func (in *Inspector) stuckEffectProblems(only string) (out []view.Problem) {
 	all := in.EffectRunner.Stuck(effects.Filter{Group: only})
 	for _, s := range all[:min(len(all), maxProblems)] {
 		e := s.Example
+		if e.Action == globalindex.Reserved { // see lagProblems
+			continue
+		}
 		what := "is not getting a turn to run"
 		if s.Hanging > 0 {
 			what = "does not return"

@@ -76,7 +76,7 @@ func (s *Server) groupNames(w http.ResponseWriter, r *http.Request) error {
 		limit = MaxGroupsListed
 	}
 	f, some := callerOf(r).Narrow(f)
-	if !some {
+	if !some || callerOf(r).HidesType(q.text("type")) {
 		return writeJSON(w, []string{})
 	}
 	names, err := s.node.GroupNames(r.Context(), q.text("type"), f, int(limit))

@@ -132,7 +132,7 @@ var parameters = map[string]string{
 	"stream": "name of the stream", "table": "name of a table or stream", "reverse": "true goes from the highest key down",
 
 	"as_of": "an RFC 3339 time: the query runs on the object as it was then", "since": "an RFC 3339 time: leaves out earlier changes",
-	"key": "of a row or timer, as a change shows it", "before": "next of the previous answer", "until": "an RFC 3339 time: leaves out later changes",
+	"index": "name of a global index", "key": "of a row or timer, as a change shows it; in an index, JSON or plain text", "before": "next of the previous answer", "until": "an RFC 3339 time: leaves out later changes",
 
 	"drop_lingering": "true first removes the selected groups that have ended and linger",
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
 // Rights say which groups a caller may reach, on all routes and in the stream of a client. The zero value allows all.
@@ -21,6 +22,9 @@ type Rights struct {
 
 // AllowName returns an error if the caller may not reach a name. It comes before any lookup, so that no answer tells whether such a group exists.
 func (r Rights) AllowName(name string) error {
+	if r.Prefix != "" && globalindex.IsShardName(name) { // a short prefix may match it
+		return newError(KindForbidden, "use a token without a prefix", "the shards of a global index hold the keys of all objects")
+	}
 	if strings.HasPrefix(name, r.Prefix) {
 		return nil
 	}
@@ -41,6 +45,11 @@ func (r Rights) Narrow(f group.Filter) (group.Filter, bool) {
 		f.Prefix = r.Prefix
 	}
 	return f, strings.HasPrefix(f.Prefix, r.Prefix)
+}
+
+// HidesType reports whether the caller may list no group of a type.
+func (r Rights) HidesType(typeName string) bool {
+	return r.Prefix != "" && typeName == globalindex.ShardType
 }
 
 // mayNot returns an error if the caller may not send a request to a path. The endpoint checks the type of a group.

@@ -185,7 +185,7 @@ func (ctl *Groups) complete(r *NewGroup) error {
 			return err
 		}
 	}
-	if _, ok := ctl.types[r.Type]; !ok {
+	if _, ok := ctl.types[r.Type]; !ok || r.Type == globalindex.ShardType {
 		return UnknownType(ctl.Name, ctl.types, r.Type)
 	}
 	if r.Restore && r.State != nil {
@@ -240,7 +240,7 @@ func (ctl *Groups) Revive(ctx context.Context, name, typeName string, o *callopt
 
 // creation returns the request for a group that a command creates. It has no Name.
 func (ctl *Groups) creation(name, typeName string, o *calloption.OnDemand) (r AddRequest, err error) {
-	if err := CheckGroupName(name); err != nil {
+	if err := CheckGroupName(name); err != nil && (typeName != globalindex.ShardType || !globalindex.IsShardName(name)) {
 		return r, err
 	}
 	if _, ok := ctl.types[typeName]; !ok {
@@ -253,8 +253,11 @@ func (ctl *Groups) creation(name, typeName string, o *calloption.OnDemand) (r Ad
 	}, nil
 }
 
-// CheckGroupName refuses a name that no group can have.
+// CheckGroupName refuses a name that no group of a program can have.
 func CheckGroupName(name string) error {
+	if globalindex.IsShardName(name) {
+		return fmt.Errorf("names that begin with %s/ belong to the shards of global indexes: choose another: %w", globalindex.ShardType, group.ErrInvalidArgument)
+	}
 	if name == catalog.GroupName {
 		return fmt.Errorf("the name stands for the fleet's own state: choose another: %w", group.ErrInvalidArgument)
 	}
@@ -278,7 +281,7 @@ func LabelsOf(p *group.Placement) catalog.Labels {
 
 // UnknownType returns the error of a node that lacks a type. It lists the types that the node has.
 func UnknownType(node string, types map[string]group.Type, name string) error {
-	known := slices.Sorted(maps.Keys(types))
+	known := slices.DeleteFunc(slices.Sorted(maps.Keys(types)), func(name string) bool { return name == globalindex.ShardType })
 	return &unknownTypeError{fmt.Sprintf("node %s knows no type %q, only these: %s; add it to Config.Types on all nodes", node, name, cmp.Or(strings.Join(known, ", "), "none"))}
 }
 

@@ -56,6 +56,7 @@ func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globali
 			v.Refuse(globalindex.Key{Index: r.claims[0].Index, Key: key}, err)
 		}
 		v.Again = v.Again || r.again
+		s.Claims.add(r)
 	}
 	v.Exhausted = v.Rounds >= maxRounds
 	for i := range rounds {

@@ -121,7 +121,7 @@ type keeper struct {
 }
 
 func (k *keeper) run(ctx context.Context) {
-	defer k.stalls.note(k.name, time.Time{}, nil)
+	defer k.troubles.Delete(k.name)
 	for current := false; k.leads(); {
 		var worked bool
 		var err error
@@ -136,8 +136,8 @@ func (k *keeper) run(ctx context.Context) {
 				return
 			}
 			worked, err = k.advance(ctx, c, x, &p)
+			k.noteTrouble(x, &p, err)
 		}
-		k.stalls.note(k.name, k.Exec.Now(), err)
 		pause := lookEvery
 		if err != nil && !errors.Is(err, catalog.ErrPhaseMoved) {
 			k.Log.Debug("work on a global index has failed, and is tried again", "type", k.typeName, "index", k.index, "error", err)

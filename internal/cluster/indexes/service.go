@@ -10,7 +10,7 @@
 //	forget.go      what an erase needs
 //	duplicates.go  keys that several rows have
 //	keeper.go      what the catalog's leader does; declare.go follows the builds, and layouts.go builds and removes layouts
-//	status.go      the state of indexes, for operators; show.go has their keys and rows
+//	status.go      the state of indexes, for operators; show.go has their keys and rows, and trouble.go what goes wrong
 //	operate.go     rebuilding, dropping and awaiting an index; verify.go compares it with its rows
 package indexes
 
@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -37,11 +38,12 @@ type Service struct {
 	Exec    *scheduler.Scope
 	Ready   <-chan struct{} // closed once the node is open
 	Catalog *catalog.Local
+	Claims  ClaimCounts
 	Parts   // set before any member runs
 
-	outages outages
-	litter  litter
-	stalls  stalls
+	outages  outages
+	litter   litter
+	troubles sync.Map // of the keepers that run here, by name
 }
 
 // Parts are the parts of a node that are built after its host.

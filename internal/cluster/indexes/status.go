@@ -3,7 +3,6 @@ package indexes
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -112,32 +111,4 @@ func (s *Service) Measure(ctx context.Context, all []view.GlobalIndex) {
 		}
 		return nil
 	})
-}
-
-// A Stall is a series of failures of a keeper.
-type Stall struct {
-	Since time.Time
-	Err   error // the last one
-}
-
-// stalls are those of the keepers that run here. The zero value is ready for use.
-type stalls struct{ byName sync.Map }
-
-// note ends the stall of an index if err is nil.
-func (s *stalls) note(n name, now time.Time, err error) {
-	if err == nil {
-		s.byName.Delete(n)
-		return
-	}
-	if old, has := s.byName.Load(n); has {
-		now = old.(Stall).Since
-	}
-	s.byName.Store(n, Stall{now, err})
-}
-
-// StallOf returns why the keeper of an index fails, if it runs on this node.
-func (s *Service) StallOf(typeName, index string) (Stall, bool) {
-	v, has := s.stalls.byName.Load(name{typeName, index})
-	stall, _ := v.(Stall)
-	return stall, has
 }

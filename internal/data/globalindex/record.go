@@ -19,6 +19,9 @@ import (
 // ShardType is the type of the objects that hold entries. Their names begin with it.
 const ShardType = "raftfleet.index"
 
+// IsShardName reports whether a name is one that only shards may have.
+func IsShardName(name string) bool { return strings.HasPrefix(name, ShardType+"/") }
+
 // An Index is the catalog's record of one. It is stored as JSON among the settings, and stays as a tombstone when the index is dropped.
 type Index struct {
 	Type string `json:"type"`

@@ -86,7 +86,7 @@ func (n *Node) Answers(ctx context.Context, q *callstream.Request, rights httpap
 
 func (n *Node) list(ctx context.Context, q *callstream.Request, rights httpapi.Rights) callstream.Answer {
 	filter, some := rights.Narrow(q.Filter)
-	if !some {
+	if !some || rights.HidesType(q.Options.Type) {
 		return callstream.Answer{}
 	}
 	names, err := n.GroupNames(ctx, q.Options.Type, filter, int(q.Limit))
@@ -129,6 +129,9 @@ func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi
 	}
 	if t, ok := typedef.ReadTrial(q.Body); ok && q.Verb == callstream.Query {
 		return n.acceptTrial(q, t, rights)
+	}
+	if globalindex.IsInquiry(q.Body) { // the probe of a transaction function is a step
+		return invalidCall("only nodes may ask an object about its global indexes")
 	}
 	body := q.Body
 	if q.Verb != callstream.Command {
@@ -183,6 +186,8 @@ func (n *Node) acceptStep(s typedef.Step, rights httpapi.Rights) *callstream.Fai
 		return invalidCall("the catalog belongs to the fleet, and takes no calls from clients")
 	case err != nil:
 		return forbidden(err)
+	case globalindex.IsShardName(s.Group):
+		return invalidCall("the shards of global indexes belong to the fleet, and take no calls from clients")
 	case len(s.Body) > 0 && s.Body[0] == 0 && n.GroupTypes[s.Type] != nil && typedef.Of(n.GroupTypes[s.Type]) != nil:
 		return invalidCall("the bytes do not begin with an operation's name") // such commands are the fleet's own, see typedef.Discard
 	}

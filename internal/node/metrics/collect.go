@@ -6,6 +6,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/version"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -25,6 +26,7 @@ type Sources struct {
 	Backups      *backup.Schedule // nil if the node makes none
 	Scrubber     *scrub.Scrubber
 	Eraser       *erase.Eraser
+	Indexes      *indexes.Service
 	MemberMemory int64
 	InMemory     bool
 }
@@ -77,6 +79,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	m.collectLedgers(to)
 	m.collectFunctions(to)
 	m.collectTables(to)
+	collectIndexes(m.Indexes, to)
 	to <- prometheus.MustNewConstMetric(unloadedEarly, prometheus.CounterValue, float64(m.Reports.Memory().UnloadedEarly()))
 	collectScrub(m.Scrubber, to)
 	collectErase(m.Eraser, to)

@@ -39,14 +39,19 @@ func Answer(s *trial.State, inquiry []byte) ([]byte, error) {
 }
 
 // AnswerInside answers a probe as a step of a transaction function, with all changes of the evaluation so far. The same rows always give the same answer.
+// A client may have made up the probe, so the answer tells nothing about rows outside the object's unique indexes.
 func AnswerInside(t *trial.Trial, inquiry []byte) ([]byte, error) {
 	q, err := globalindex.InquiryFormat.Borrow(inquiry)
-	if err != nil || q.Probe == nil {
+	if err != nil || q.Probe == nil || !q.Probe.Shape.Unique {
 		return nil, protocol.ErrBadRequest
 	}
 	v := &view{State: &t.State, rows: t.NotedRows(), data: t.Data()}
 	if len(v.data) > 0 && (t.State.Ledger.Dormant() || len(t.State.Object.Data()) == 0) {
 		return globalindex.ProbedFormat.Append(nil, v.probeNew(q.Probe)), nil
+	}
+	x := q.Probe.Shape
+	if kept := followed(v.State, nil).Find(x.Name); len(v.data) > 0 && v.declared(x) == nil && (kept == nil || kept.Shape != x) {
+		return globalindex.ProbedFormat.Append(nil, globalindex.Probed{Behind: true}), nil
 	}
 	return globalindex.ProbedFormat.Append(nil, v.probe(q.Probe)), nil
 }
