@@ -152,7 +152,8 @@ func (x *GlobalIndexOf[K, R]) must(err error) {
 // one transaction cannot move a key from one object to another.
 //
 // A write that takes a key waits for one more commit, and so do the writes of the same object that share its log entry. While the key's part of the index or
-// its former owner is unavailable, such writes and lookups of the key fail with an error for which [IsTemporary] is true. All other writes work.
+// its former owner is unavailable, such writes and lookups of the key fail with an error for which [IsTemporary] is true. All other writes work,
+// but a timer or a message that waits for a key holds up those that must follow it.
 //
 // If existing rows have duplicates, fleetctl doctor lists them, and the index is not ready until they are changed or deleted. A build that lacks the index
 // or computes other keys cannot change the rows, and hands the object to a replica that can. See [GlobalIndexOf.Dropped].

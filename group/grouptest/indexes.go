@@ -57,7 +57,7 @@ func (g *Group) refuses(c *globalindex.Claims, v *globalindex.Verdicts) bool {
 			case len(found.Rows) > 0:
 				v.Refuse(claim.Key, globalindex.Taken(claim.Index))
 			case found.Unsettled: // only one transaction runs at a time
-				v.Refuse(claim.Key, globalindex.TakenTwice(claim.Index))
+				v.Refuse(claim.Key, globalindex.TakenTwice(claim.Index, claim.Transaction))
 			}
 		}
 	}

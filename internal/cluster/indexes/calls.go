@@ -62,6 +62,9 @@ func callShard[A, R any](ctx context.Context, s *Service, t target, n int, o *gr
 	if err == nil {
 		return result, nil
 	}
+	if refusal, is := errors.AsType[*group.MachineError](err); is && group.IsTemporary(err) { // a reader that hurries the index must know that it can try again
+		return result, notReady("one of its shards has no room: " + refusal.Error())
+	}
 	if !errors.Is(err, group.ErrNoGroup) && !errors.Is(err, shard.ErrReplaced) && !errors.Is(err, group.ErrWrongType) {
 		return result, fmt.Errorf("a shard of the index: %w", err)
 	}
@@ -163,7 +166,7 @@ type finding struct {
 	proof  *globalindex.Entry // that removes the entry. It is nil if there is a row, or if the entry's claim may still be committed
 	early  *globalindex.Entry // a proof that counts only if the group that has reserved the key is gone
 	holder protocol.ID        // see globalindex.Probed
-	locks  bool               // the holder may change the key
+	locks  bool               // the holder takes the key
 }
 
 // probe asks an object about some of its entries, and returns a finding for the first ones. It has at least one, and all unless they have rows.
@@ -215,7 +218,7 @@ func readFindings(entries []globalindex.Entry, answer []byte, err error) ([]find
 	}
 	found := make([]finding, len(a.Found))
 	for i, f := range a.Found {
-		found[i] = finding{rows: f.Rows, holder: a.Holder, locks: f.Unsettled}
+		found[i] = finding{rows: f.Rows, holder: a.Holder, locks: f.Held}
 		if len(f.Rows) > 0 || f.Unsettled || a.Stamp.Before(entries[i].Stamp) {
 			continue
 		}

@@ -350,7 +350,7 @@ func (r *round) judgmentOf(rival *globalindex.Entry, f *finding, byQuery bool) (
 	case len(f.rows) > 0:
 		return j, false
 	case f.locks && sibling:
-		return judgment{verdict: globalindex.TakenTwice(r.index.Name)}, true
+		return judgment{verdict: globalindex.TakenTwice(r.index.Name, f.holder)}, true
 	}
 	return judgment{proof: f.proof}, f.proof != nil || r.of.Trial
 }

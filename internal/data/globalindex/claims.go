@@ -50,15 +50,19 @@ func (v *Verdicts) Refuse(k Key, err error) {
 	v.Refused[k], v.Again = err, true
 }
 
-// Of returns the error for a key, or nil if it may be claimed. v may be nil.
-func (v *Verdicts) Of(k Key) error {
-	switch {
-	case v == nil:
+// Of returns the error for a claim, or nil if it may be made. v may be nil.
+func (v *Verdicts) Of(c *Claim) error {
+	if v == nil {
 		return nil
-	case v.Refused[k] == nil && v.Exhausted:
-		return Unavailable(k.Index, "commands have tried too many keys that are taken")
 	}
-	return v.Refused[k]
+	err := v.Refused[c.Key]
+	switch twice, isTwice := err.(*takenTwice); {
+	case err == nil && v.Exhausted:
+		return Unavailable(c.Index, "commands have tried too many keys that are taken")
+	case isTwice && twice.transaction != c.Transaction: // that transaction may fail, and leave the key free
+		return Unavailable(c.Index, "another write is about to take the key")
+	}
+	return err
 }
 
 // Errors that a verdict may match.
@@ -72,10 +76,19 @@ var (
 // Taken returns the verdict for a key that another row has. Like all verdicts, it names neither the key nor its owner.
 func Taken(index string) error { return fmt.Errorf("global index %q: %w", index, tables.ErrDuplicate) }
 
-// TakenTwice is Taken for ErrSibling.
-func TakenTwice(index string) error {
-	return fmt.Errorf("global index %q, in two objects of the transaction: %w", index, ErrSibling)
+// TakenTwice is Taken for ErrSibling. It holds only for the steps of one transaction.
+func TakenTwice(index string, transaction [16]byte) error { return &takenTwice{index, transaction} }
+
+type takenTwice struct {
+	index       string
+	transaction [16]byte
 }
+
+func (e *takenTwice) Error() string {
+	return fmt.Sprintf("global index %q, in two objects of the transaction: %v", e.index, ErrSibling)
+}
+
+func (*takenTwice) Unwrap() error { return ErrSibling }
 
 // Unavailable returns a verdict that matches ErrUnavailable.
 func Unavailable(index, why string) error {

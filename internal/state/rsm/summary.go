@@ -51,7 +51,11 @@ func (s *State) NextDue() int64 {
 	if s.Ledger.Frozen() {
 		return s.UpkeepDue()
 	}
-	return Earliest(s.Timers.Next(), s.UpkeepDue())
+	next := s.Timers.Next()
+	if next != 0 {
+		next = max(next, s.timersResume)
+	}
+	return Earliest(next, s.UpkeepDue())
 }
 
 // UpkeepDue is NextDue without the timers. It goes by the group's time, and depends on the build.

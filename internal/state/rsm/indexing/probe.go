@@ -1,11 +1,8 @@
 package indexing
 
 import (
-	"bytes"
-
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
@@ -81,30 +78,15 @@ func (v *view) probeWithProof(p *globalindex.Probe) globalindex.Probed {
 	if holder := v.Ledger.Holder(); !holder.IsHold() {
 		a.Holder = holder
 	}
-	for i := range a.Found {
-		a.Found[i].Unsettled = p.Shape.Unique && v.mayGet(p.Shape.Name, p.Places[i].Key)
+	for i := 0; p.Shape.Unique && i < len(a.Found); i++ {
+		taker, locked := v.takerOf(p.Shape.Name, p.Places[i].Key)
+		a.Found[i].Unsettled, a.Found[i].Held = v.mayGet(p.Shape.Name, p.Places[i].Key), locked && taker == a.Holder
 	}
 	return a
 }
 
 // stamp is that of the last entry that is applied whole.
 func (v *view) stamp() globalindex.Stamp { return globalindex.Stamp{Group: v.Group, Index: v.Index} }
-
-// mayGet reports whether the object may get a unique key without another claim. A rewind has reserved its keys, and a lock has the encoded change of its entry.
-func (v *view) mayGet(index string, key []byte) bool {
-	if v.Ledger.Frozen() {
-		return true
-	}
-	mentions := func(lock []byte) bool {
-		return bytes.Contains(lock, key) && bytes.Contains(lock, []byte(entrySpace(index)))
-	}
-	for _, lock := range v.Ledger.Scan(ledger.KeyOf(ledger.RecordSuccessor, ""), "") {
-		if mentions(lock) {
-			return true
-		}
-	}
-	return mentions(v.Ledger.EncodedLock())
-}
 
 func (v *view) probe(p *globalindex.Probe) (a globalindex.Probed) {
 	x := p.Shape

@@ -5,7 +5,7 @@
 //	stage.go    following the fleet's policy, and serving a RequestIndex
 //	changes.go  what happens when a row or the state changes
 //	pass.go     indexing the rows that exist
-//	probe.go    which entries have rows
+//	probe.go    which entries have rows; locks.go has those that may get one
 //	audit.go    which entries the rows should have
 //	batch.go    what the indexes have not got yet
 package indexing
@@ -23,6 +23,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
@@ -67,6 +68,8 @@ type view struct {
 	*trial.State
 	rows rows.Reader
 	data []byte
+
+	takers map[globalindex.Key]protocol.ID // see takerOf
 }
 
 // stored returns the encoded policy in the ledger. own is false if the object has none, or has got it with the state of another group.

@@ -142,6 +142,34 @@ func CarryOut(requests []byte, to Target) (err error) {
 	return err
 }
 
+// RowsIn returns the changes of rows among the requests of a lock, see package rows.
+func RowsIn(requests []byte) []byte {
+	var found onlyRows
+	_ = CarryOut(requests, &found) // the commit reports damage
+	return found.changes
+}
+
+// onlyRows is a Target that ignores all else.
+type onlyRows struct {
+	Target
+	changes []byte
+}
+
+func (o *onlyRows) CommitRows(changes []byte) error {
+	o.changes = append(o.changes, changes...)
+	return nil
+}
+
+func (*onlyRows) SetTimer(*timers.Timer) error         { return nil }
+func (*onlyRows) CancelTimer(_, _ string)              {}
+func (*onlyRows) Do(_, _ string, _ []byte) error       { return nil }
+func (*onlyRows) CancelEffect(_, _ string)             {}
+func (*onlyRows) ReplaceArgument(uint64, []byte) error { return nil }
+func (*onlyRows) PutRecord(string, []byte)             {}
+func (*onlyRows) Enqueue(*outbox.Message)              {}
+func (*onlyRows) End()                                 {}
+func (*onlyRows) MoveCut(uint64)                       {}
+
 // AppendTimer encodes a timer without its period.
 func AppendTimer(dst []byte, t *timers.Timer) []byte {
 	dst = binfmt.AppendStrings(dst, t.Operation, t.Key)

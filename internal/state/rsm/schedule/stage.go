@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
@@ -21,6 +22,8 @@ const (
 	TimerRetries = 10
 	// mostRefusals limits the pause of a timer that is refused, which grows in the same way, to about a minute. It runs again until it is not.
 	mostRefusals = 6
+	// A timer that needs a global index waits for half as long as it is overdue, within these limits.
+	leastIndexPause, mostIndexPause = 100 * time.Millisecond, 30 * time.Second
 )
 
 // Stage fires the timers of an object that are due, before the items of an entry. It is the last stage.
@@ -28,6 +31,8 @@ type Stage struct {
 	stage.Idle
 	Draft      *trial.Draft
 	Unreadable *Unreadable
+	// Resumes is the time before which this leader fires no timer, because the first one has found a global index unavailable. It is not replicated.
+	Resumes *int64
 
 	itemsWait bool
 }
@@ -55,7 +60,7 @@ func (s *Stage) Finish() error {
 
 func (s *Stage) fireTimers() {
 	d := s.Draft
-	if d.State.Ledger.Locked() || d.TimersWait {
+	if d.State.Ledger.Locked() || d.TimersWait || d.Now < *s.Resumes {
 		return
 	}
 	for t := range d.State.Timers.Firing(d.Now) {
@@ -72,6 +77,9 @@ func (s *Stage) fireTimers() {
 			s.Unreadable.add(t.Operation)
 			continue // it waits for another build
 		case d.Unfit: // all timers wait
+			return
+		case globalindex.IsUnavailable(run.Err): // likewise, or it would lose its place because of what other objects do
+			*s.Resumes = d.Now + min(max((d.Now-t.At)/2, int64(leastIndexPause)), int64(mostIndexPause))
 			return
 		default:
 			s.retry(t, next, run.Err)

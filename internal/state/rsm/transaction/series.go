@@ -123,8 +123,19 @@ func Successors(l *ledger.Ledger) (ids []protocol.ID) {
 
 // AllPrepared yields the locks of the transactions that another group decides: that of Prepared, and then those of the Successors.
 func AllPrepared(l *ledger.Ledger) iter.Seq[Lock] {
+	holder, held := Prepared(l)
+	return withSuccessors(l, holder, held)
+}
+
+// Locks is AllPrepared for locks of any kind.
+func Locks(l *ledger.Ledger) iter.Seq[Lock] {
+	holder, held := LockOf(l, l.Holder())
+	return withSuccessors(l, holder, held)
+}
+
+func withSuccessors(l *ledger.Ledger, holder Lock, held bool) iter.Seq[Lock] {
 	return func(yield func(Lock) bool) {
-		if holder, held := Prepared(l); !held || !yield(holder) {
+		if !held || !yield(holder) {
 			return
 		}
 		for _, encoded := range l.Scan(successorPrefix, "") {

@@ -15,13 +15,13 @@ import (
 
 // Claim notes that a command takes a key. It returns the verdict if the key was refused.
 func (t *Trial) Claim(c globalindex.Claim) error {
-	if err := t.Leader.Verdicts.Of(c.Key); err != nil {
+	c.Transaction = t.Transaction
+	if err := t.Leader.Verdicts.Of(&c); err != nil {
 		if errors.Is(err, globalindex.ErrSibling) {
 			t.Sibling = err
 		}
 		return err
 	}
-	c.Transaction = t.Transaction
 	t.claims = append(t.claims, c)
 	return nil
 }

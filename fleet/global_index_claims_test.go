@@ -1,0 +1,44 @@
+package fleet_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/group"
+)
+
+func TestALockClaimsOnlyTheKeysThatItAdds(t *testing.T) {
+	onBothFleets(t, func(r clubRig) {
+		for _, c := range []struct{ former, next, email string }{{"a", "b", "ann"}, {"d", "c", "bob"}} {
+			r.joins(c.former, clubMember{1, c.email, 0}, nil)
+			_, err := r.leave.Call(r.ctx, r.via, c.former, 1) // its entry stays for a moment
+			r.must(err)
+			r.must(group.Transact(r.ctx, r.via, r.put.On(c.former, clubMember{1, "jo" + c.email, 0}), r.put.On(c.next, clubMember{1, c.email, 0})))
+			r.owns(c.email, c.next)
+		}
+	})
+}
+
+func TestATimerThatWaitsForAnIndexKeepsItsPlace(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs().indexed()
+		n := fleettest.Start(t, 3, c).Node(0)
+		r := clubRig{t, c, patiently(t), n}
+		r.joins("a", clubMember{1, "bob", 1}, nil)
+		r.must(c.byEmail.CatchUp(r.ctx, n))
+		for _, m := range []clubMember{{1, "ann", 2}, {1, "bob", 3}} { // the second one takes no key if it runs first
+			_, err := c.later.Call(r.ctx, n, "a", m)
+			r.must(err)
+		}
+		time.Sleep(999 * time.Millisecond)
+		for _, name := range shardsOf(r, n) {
+			if strings.Contains(name, "/email/") {
+				go func() { _ = n.RemoveConsensusGroup(r.ctx, name) }() // the keeper may be faster
+			}
+		}
+		time.Sleep(10 * time.Second)
+		r.lists(c.byAge.Including("a"), "a1:3")
+	})
+}
