@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/model/deploys"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/indexes"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
@@ -22,7 +23,7 @@ func models(events io.Writer, features model.Features) (all []driver.Runner) {
 	} {
 		all = append(all, model.New(t, features))
 	}
-	return append(all, deploys.New(sim.Deploys(events), ""), past.New(sim.Past(events), ""))
+	return append(all, deploys.New(sim.Deploys(events), ""), past.New(sim.Past(events), ""), indexes.New(sim.Indexes(events), ""))
 }
 
 // runModel runs the cases of the models until one fails, and returns the exit status.

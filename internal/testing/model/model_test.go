@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/model/deploys"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/indexes"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
@@ -26,7 +27,7 @@ var found = map[string][]uint64{
 
 var (
 	focus     model.Features
-	theme     = flag.String("theme", "", "give each case of deploys or history only this theme")
+	theme     = flag.String("theme", "", "give each case of deploys, history or indexes only this theme")
 	seedCount = flag.Uint64("seeds", 0, "run this many seeds, and do not shrink one that fails")
 )
 
@@ -62,6 +63,10 @@ func TestHazard234_Deploys(t *testing.T) {
 
 func TestHazard340_History(t *testing.T) {
 	search(t, past.New(sim.Past(nil), past.Theme(*theme)), 2, 24)
+}
+
+func TestHazard360_Indexes(t *testing.T) {
+	search(t, indexes.New(sim.Indexes(nil), indexes.Theme(*theme)), 3, 24)
 }
 
 // keyless is a system whose commands lose their keys.

@@ -179,6 +179,10 @@ func (f *fleetRun) addedGroup(g *catalog.Group) {
 // namedGroup records that a group has its name from now on.
 func (f *fleetRun) namedGroup(g *catalog.Group) {
 	n := f.nameOf(g.Name)
+	if n == nil && f.program != nil { // a model does not know the names of shards
+		n = &name{text: g.Name}
+		f.names = append(f.names, n)
+	}
 	n.group, n.history, n.removing = g.ID, f.historyOf(g.Type), 0
 	if n.history != nil { // a room has none
 		n.history.removed = 0

@@ -50,6 +50,7 @@ func (f *fleetRun) upsetCouriers() {
 
 // poster returns the coordinator.Poster of a process.
 func (f *fleetRun) poster(p *process, real coordinator.Poster) coordinator.Poster {
+	indexes := real.(coordinator.IndexPoster)
 	real = countingPoster{real, f}
 	if f.program == nil {
 		return real
@@ -58,11 +59,12 @@ func (f *fleetRun) poster(p *process, real coordinator.Poster) coordinator.Poste
 		f.couriers.posters = make(map[*process]coordinator.Poster)
 	}
 	f.couriers.posters[p] = real
-	return upsetPoster{real, f, p}
+	return upsetPoster{real, indexes, f, p}
 }
 
 type upsetPoster struct {
 	coordinator.Poster
+	coordinator.IndexPoster
 	f *fleetRun
 	p *process
 }

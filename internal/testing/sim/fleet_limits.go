@@ -117,7 +117,7 @@ func (l *catalogModel) settingDecided(key, value string) {
 	case strings.HasPrefix(key, restoreKey):
 		l.restoreDecided(value)
 	case strings.HasPrefix(key, "erase/") && f.plan.Faults&Erase != 0:
-	case strings.HasPrefix(key, catalog.UsagePrefix), key == "ended/wait":
+	case strings.HasPrefix(key, catalog.UsagePrefix), strings.HasPrefix(key, "index."), key == "ended/wait":
 	case key == pauseKey && value == "":
 	case key == pauseKey:
 		var told struct{ By string }

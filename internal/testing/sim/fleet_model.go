@@ -228,12 +228,15 @@ func (s *modeled) Disturb(what model.Deed, name string, seed uint64) {
 	case model.Transfer:
 		s.operate(func(ctx context.Context, api *fleet.Node) { _ = api.TransferLeader(ctx, name, to.node.id.String()) }) // there may be no such member
 	case model.Move: // all members but one are deleted, and come back from a snapshot
-		for _, replicas := range []int{1, 3} {
-			s.balancing.groups = append(s.balancing.groups, membersSetting(name, replicas))
-			s.operate(func(ctx context.Context, api *fleet.Node) { _ = api.SetReplicas(ctx, name, replicas) }) // there may be no such group
-			s.Wait(4 * time.Second)
-		}
+		s.setReplicas(name, 1)
+		s.setReplicas(name, 3)
 	}
+}
+
+func (s *modeled) setReplicas(name string, replicas int) {
+	s.balancing.groups = append(s.balancing.groups, membersSetting(name, replicas))
+	s.operate(func(ctx context.Context, api *fleet.Node) { _ = api.SetReplicas(ctx, name, replicas) }) // there may be no such group
+	s.Wait(4 * time.Second)
 }
 
 func (s *modeled) endPowerCuts() {

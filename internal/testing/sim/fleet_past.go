@@ -74,14 +74,9 @@ func (s *remembering) AwaitApplying() {
 
 // Recover gives the group two members and takes one of their nodes away, which the catalog survives.
 func (s *remembering) Recover(name string) error {
-	setReplicas := func(replicas int) {
-		s.balancing.groups = append(s.balancing.groups, membersSetting(name, replicas))
-		s.operate(func(ctx context.Context, api *fleet.Node) { _ = api.SetReplicas(ctx, name, replicas) }) // the group may have ended
-		s.Wait(4 * time.Second)
-	}
 	s.awaitNodes()
-	setReplicas(2)
-	defer setReplicas(3)
+	s.setReplicas(name, 2)
+	defer s.setReplicas(name, 3)
 	err := errors.New("the group does not have two members")
 	g, exists := s.catalog.machine.Group(name)
 	if !exists || len(g.Target) != 2 || g.Settled != g.Epoch {

@@ -24,6 +24,7 @@ type network struct {
 	mute     [2]*node // heartbeats of the first do not reach the second
 	heardAt  int64    // when the second has last got any other message from the first
 	silenced *node    // only its heartbeats arrive
+	starved  starvation
 	msg      consensus.Message
 }
 
@@ -43,7 +44,7 @@ func (t *transport) Send(to ident.NodeID, encode func([]byte) []byte) error {
 	}
 	w.encoding = encode(w.encoding[:0])
 	w.checkMessage(t.n, w.encoding)
-	if peer := w.byID[to]; peer != nil && w.net.silenced != t.n {
+	if peer := w.byID[to]; peer != nil && w.net.silenced != t.n && !w.net.starved.drops(w, peer) {
 		w.deliver(t.n, peer, eventMessage, w.copyOf(w.encoding))
 		if w.has(Huge) && w.chance(1) {
 			w.deliver(t.n, peer, eventMessage, w.forged(w.encoding))

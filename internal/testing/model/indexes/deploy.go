@@ -1,0 +1,128 @@
+package indexes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// A deployment is what the model knows of the builds.
+type deployment struct {
+	programs [Nodes]*program
+	// published has the builds that the catalog may have for each node.
+	published [Nodes][]build
+	newest    build // that has all indexes
+	ready     bool  // all nodes have that build, and its indexes have been ready since
+	proven    bool  // the fleet has had time to record the first build
+	promises  []*promise
+}
+
+// install gives all nodes their first build. Its indexes hold from the first write on.
+func (r *runner) install(b build) {
+	for node := range Nodes {
+		r.programs[node], r.published[node] = r.newProgram(b), []build{b}
+	}
+	r.newest, r.ready = build{Code: 1, Rank: 1}, b.Code != 0
+	for _, x := range b.unique() {
+		r.promises = append(r.promises, &promise{x, 0, math.MaxInt64})
+	}
+}
+
+func (r *runner) deployAny() {
+	b := pick(r.random, build{}, build{}, r.newest, r.newest,
+		build{Code: r.newest.Code}, build{Code: 3 - r.newest.Code, Rank: r.newest.Rank}, build{Code: r.newest.Code, Rank: 3 - r.newest.Rank},
+		build{Code: r.newest.Code, Rank: r.newest.Rank, Dropped: true})
+	if b.Code != 0 && b.Rank != 0 && !b.Dropped && r.random.IntN(2) == 0 { // else it is rolled back
+		r.newest = b
+	}
+	r.deploy(b, r.random.Perm(Nodes)[:pick(r.random, 1, 2, 3, 3)]...)
+	if r.random.IntN(2) == 0 {
+		r.startCallers(allObjects, false, 0)()
+	}
+}
+
+func (r *runner) deploy(b build, nodes ...int) {
+	if nodes = slices.DeleteFunc(nodes, func(node int) bool { return r.programs[node].build == b }); len(nodes) == 0 {
+		return
+	}
+	if !r.proven && r.ready {
+		r.awaitIndexes()
+	}
+	r.note("  %+v on nodes %v", b, nodes)
+	for _, node := range nodes {
+		r.programs[node], r.published[node] = r.newProgram(b), append(r.published[node], b)
+	}
+	for _, p := range r.promises {
+		if r.mayGiveUp(p.index) {
+			p.to = min(p.to, r.now())
+		}
+	}
+	r.ready = false
+	r.Restart(nodes...)
+	r.shake()
+}
+
+// mayGiveUp reports whether all nodes may have agreed to drop a unique index, or on another form. To lack it is not enough.
+func (r *runner) mayGiveUp(x index) bool {
+	count := func(is func(build) bool) (nodes int) {
+		for _, builds := range r.published {
+			if slices.ContainsFunc(builds, is) {
+				nodes++
+			}
+		}
+		return nodes
+	}
+	drops := count(func(b build) bool { return b.Dropped }) > 0 && count(func(b build) bool { return b.Dropped || b.Code == 0 }) == Nodes
+	return drops || count(func(b build) bool { return b.Code != 0 && !slices.Contains(b.unique(), x) }) == Nodes
+}
+
+// heal gives all nodes a build with all indexes, and deletes duplicates until those are ready.
+func (r *runner) heal() {
+	if r.ready {
+		return
+	}
+	r.deploy(r.newest, 0, 1, 2)
+	r.Wait(3 * time.Second)
+	p := r.programs[0]
+	r.await("the indexes", func() error {
+		r.survey()
+		var failures []error
+		for _, x := range p.unique() {
+			failures = append(failures, r.try(func(ctx context.Context, n Node) error { return r.lookUp(ctx, n, p, lookup{index: x, key: 1}) }))
+			if all := r.present.duplicates(x, new(world)); len(all) > 0 {
+				r.Counts["duplicates that an index has found"]++
+				failures = append(failures, fmt.Errorf("%v has duplicates", x), r.empty(all[1:]))
+			}
+		}
+		return errors.Join(failures...)
+	})
+	r.awaitIndexes()
+	for node := range Nodes {
+		r.published[node] = []build{p.build}
+	}
+	for _, x := range p.unique() {
+		r.promises = append(r.promises, &promise{x, r.now(), math.MaxInt64})
+	}
+	r.ready = true
+}
+
+// empty deletes rows, and clears slugs.
+func (r *runner) empty(all []place) error {
+	return r.try(func(ctx context.Context, n Node) (err error) {
+		for _, at := range all {
+			err = errors.Join(err, r.write(ctx, n, r.programs[0], &call{changes: []*change{r.newChange(at.object, row{ID: at.slot})}}))
+		}
+		return err
+	})
+}
+
+func (r *runner) awaitIndexes() {
+	p := r.programs[0]
+	for _, x := range p.indexes() {
+		r.insist("the index "+x.String(), func(ctx context.Context, n Node) error { return p.readers[x].CatchUp(ctx, n.Node) })
+	}
+	r.proven = true
+}

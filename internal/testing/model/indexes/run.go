@@ -1,0 +1,303 @@
+package indexes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+)
+
+// A Node is the one on which a job runs.
+type Node struct {
+	*fleet.Node
+	Undoer *undo.Undoer
+}
+
+// Sleep waits in the time of the node.
+func (n Node) Sleep(ctx context.Context, d time.Duration) { n.Undoer.Exec.Sleep(ctx, d) }
+
+// A Job runs on any node for up to 30 seconds. If the node crashes, the job stops where it is.
+type Job func(context.Context, Node)
+
+// A Fleet is the product under test. It runs one piece of work at a time.
+type Fleet interface {
+	Now() time.Time
+	Wait(time.Duration)
+	// Err returns an error if a check of the fleet itself has failed.
+	Err() error
+	// Start begins some jobs at about the same time.
+	Start(jobs ...Job) (wait func())
+	// Restart stops or kills nodes, and waits until all nodes serve.
+	Restart(nodes ...int)
+	// Lead tries to make a node the leader of a group.
+	Lead(name string, node int)
+	// Fail begins a fault of the network, a process or a disk. Like FillDisks, it ends by itself.
+	Fail(seed uint64)
+	FillDisks()
+	// Pause stops a node for a time, or until its restart.
+	Pause(node int, d time.Duration)
+	// StarveCatalog keeps the entries of the catalog from a node for a time.
+	StarveCatalog(node int, d time.Duration)
+	// Confine leaves a group only one replica. It returns its node, or -1 if that has failed.
+	Confine(name string) (node int, release func())
+	// DelayBackups makes backups read half of the groups so much later.
+	DelayBackups(time.Duration)
+	// Replace ends the fleet, and starts an empty one.
+	Replace()
+}
+
+// A Target starts a fleet, calls use, and ends the fleet. Each node asks for its types whenever it starts.
+type Target func(seed uint64, types func(node int) []group.Type, use func(Fleet)) error
+
+// New returns the model that runs its cases in a target. Unless only is empty, they have just these themes, which are separated by commas.
+func New(t Target, only Theme) driver.Model[*Case] {
+	m := driver.Model[*Case]{
+		Name:     "indexes",
+		Generate: func(seed uint64) *Case { return generate(seed, only) },
+		Run:      t.run,
+		Reduce:   func(s *driver.Shrinker, c *Case) { driver.Cut(s, &c.steps, nil) },
+	}
+	if only != "" {
+		m.Repeat = "RAFTFLEET_SEED=%d go test ./internal/testing/model -run Indexes -theme " + string(only) + " -seeds 1"
+	}
+	return m
+}
+
+// A runner takes a fleet through the steps of a case.
+type runner struct {
+	Fleet
+	driver.Result
+	app
+	deployment
+	random *rand.Rand // of the step
+
+	start   time.Time
+	last    int64
+	shaken  int64 // when the last fault began
+	present world // as of the last survey
+	used    [objectCount]int64
+
+	forced bool // a recovery may have made duplicates
+
+	calls  []*call
+	pages  []*page
+	events []*event
+	resets []*event // those of the events in which an operator replaces objects
+}
+
+func (t Target) run(c *Case, seed uint64) driver.Result {
+	r := &runner{Result: driver.NewResult(), shaken: -int64(calmAfter)}
+	r.app = app{settings: c.settings, now: r.tick, changes: []*change{nil}, versions: []*version{nil}, known: make(map[string]*version)}
+	r.install(c.First)
+	err := t(seed, func(node int) []group.Type { return []group.Type{r.programs[node].Definition} }, func(fleet Fleet) {
+		r.Fleet, r.start = fleet, fleet.Now()
+		for _, s := range c.steps {
+			if r.goesOn() {
+				r.random = rand.New(rand.NewPCG(s.Seed, 0))
+				r.note("%s", s.Do)
+				r.do(s.Do)
+				r.survey()
+			}
+		}
+		r.random = rand.New(rand.NewPCG(seed, 1))
+		if r.finish(); r.goesOn() {
+			r.check()
+		}
+	})
+	if err != nil {
+		r.Violate(driver.Violationf("the fleet does not start", "%v", err))
+	}
+	return r.Result
+}
+
+// tick returns the nanoseconds since the start, and never the same twice.
+func (r *runner) tick() int64 {
+	r.last = max(r.last+1, int64(r.Now().Sub(r.start)))
+	return r.last
+}
+
+func clock(at int64) string { return fmt.Sprintf("%.4f", time.Duration(at).Seconds()) }
+
+func (r *runner) note(format string, args ...any) {
+	r.Trace = append(r.Trace, fmt.Sprintf("%s %.700s", clock(r.now()), fmt.Sprintf(format, args...)))
+}
+
+func (r *runner) fail(kind, format string, args ...any) {
+	r.Violate(driver.Violationf(kind, format, args...))
+}
+
+func (r *runner) goesOn() bool {
+	if err := r.Err(); err != nil {
+		r.fail("a check of the fleet has failed", "%v", err)
+	}
+	return r.Passing()
+}
+
+var errCrashed = errors.New("the node has crashed")
+
+// try runs a job once.
+func (r *runner) try(job func(context.Context, Node) error) error {
+	err := errCrashed
+	r.Start(func(ctx context.Context, n Node) { err = job(ctx, n) })()
+	return err
+}
+
+// patience is how long the fleet may take for anything once its faults have ended.
+const patience = 150 * time.Second
+
+// await repeats something until it succeeds.
+func (r *runner) await(what string, done func() error) {
+	for until, pause := r.now()+int64(patience), 250*time.Millisecond; r.goesOn(); pause = min(2*pause, 8*time.Second) {
+		err := done()
+		if err == nil {
+			return
+		}
+		if r.now() > until {
+			r.fail("the fleet does not heal", "%s: %v", what, err)
+		}
+		r.Wait(pause)
+	}
+}
+
+func (r *runner) insist(what string, job func(context.Context, Node) error) {
+	r.await(what, func() error { return r.try(job) })
+}
+
+var allObjects = []int{0, 1, 2, 3}
+
+// startCallers begins calls that change some objects and read all. They last for about a time, or follow each other at once if that is 0.
+func (r *runner) startCallers(objects []int, direct bool, lasting time.Duration) (wait func()) {
+	if len(objects) > 2 && r.random.IntN(3) == 0 {
+		objects = slices.Delete(slices.Clone(objects), 0, 1+r.random.IntN(len(objects)-2))
+	}
+	var jobs []Job
+	for range 3 + r.random.IntN(3) {
+		c := caller{r, rand.New(rand.NewPCG(r.random.Uint64(), 0)), objects, direct}
+		jobs = append(jobs, func(ctx context.Context, n Node) {
+			const calls = 6
+			for i, until := 0, r.now()+int64(lasting+10*time.Second); i < calls && r.Passing() && r.now() < until; i++ {
+				if c.callOnce(ctx, n); lasting > 0 && c.chance(50) {
+					n.Sleep(ctx, time.Duration(c.Int64N(int64(4*lasting/calls))))
+				}
+			}
+		})
+	}
+	return r.Start(jobs...)
+}
+
+// callOnce makes any call with the build of any node, as a client may. Each call checks its own error.
+func (c caller) callOnce(ctx context.Context, n Node) {
+	p := pick(c.Rand, c.programs[:]...)
+	switch kind := c.IntN(100); {
+	case kind < 20 && p.Code != 0:
+		_ = c.lookUp(ctx, n, p, c.anyLookup(p))
+	case kind < 30 && len(p.indexes()) > 0:
+		_ = c.list(ctx, n, p, c.anyPage(p), c.ready && c.chance(15))
+	case len(c.objects) == 0:
+	case kind < 40:
+		_ = c.write(ctx, n, p, c.anyTransaction())
+	case kind < 55:
+		_ = c.write(ctx, n, p, c.anyFunction(p))
+	default:
+		_ = c.write(ctx, n, p, c.anyCommand())
+	}
+}
+
+// beside does something while callers run.
+func (r *runner) beside(lasting time.Duration, do func()) {
+	wait := r.startCallers(allObjects, false, lasting)
+	r.Wait(time.Duration(r.random.Int64N(int64(lasting/4 + 20*time.Millisecond))))
+	do()
+	wait()
+}
+
+func (r *runner) shake() { r.shaken = r.now() }
+
+func (r *runner) do(d deed) {
+	r.Counts[string(d)]++
+	switch d {
+	case justCalls:
+		r.startCallers(allObjects, false, pick(r.random, 0, 0, time.Second))()
+	case fault:
+		r.beside(pick(r.random, 0, time.Second), func() { r.shake(); r.Fail(r.random.Uint64()) })
+	case fullDisks:
+		r.beside(time.Second, func() { r.shake(); r.FillDisks() })
+	case newLeader:
+		r.beside(0, r.changeLeaders)
+	case staleCatalog: // the next step meets it
+		r.shake()
+		r.StarveCatalog(r.random.IntN(Nodes), pick(r.random, 3*time.Second, 15*time.Second))
+	case shardDown:
+		r.stopShard()
+	case deploy:
+		r.beside(5*time.Second, r.deployAny)
+	case agree:
+		r.beside(8*time.Second, func() { r.deploy(r.newest, 0, 1, 2) })
+		r.heal()
+	case rebuild:
+		r.beside(pick(r.random, 300*time.Millisecond, 2*time.Second), r.rebuild)
+	case drop:
+		r.drop()
+	case removeShard:
+		r.beside(2*time.Second, r.removeShard)
+	case removal:
+		r.removeObject()
+	case expiry:
+		r.expire()
+	case rewind:
+		r.rewind()
+	case restore:
+		r.restoreObject()
+	case newFleet:
+		r.restoreFleet()
+	case recovery:
+		r.recoverObject()
+	}
+}
+
+// rest heals the fleet, and waits until no object changes by itself.
+func (r *runner) rest() {
+	r.heal()
+	r.Wait(time.Duration(max(r.shaken+int64(calmAfter)-r.now(), int64(time.Second)))) // until no call without an answer can still be applied
+	r.await("timers and messages", func() error {
+		if r.survey(); len(r.pending()) > 0 {
+			return fmt.Errorf("these have not run: %v", r.pending())
+		}
+		return nil
+	})
+	r.survey()
+}
+
+// finish checks that the indexes come to equal the rows.
+func (r *runner) finish() {
+	r.note("the end")
+	r.rest()
+	r.endObject()
+	p := r.programs[0]
+	r.insist("the index that lags", func(ctx context.Context, n Node) error { // nothing hurries it
+		g, rows := &page{index: index{ranks, p.Rank}, listing: listing{Limit: 100}}, 0
+		for _, w := range r.present.all() {
+			rows += len(g.index.keysOf(w))
+		}
+		if err := r.list(ctx, n, p, g, false); err != nil || len(g.hits) == rows {
+			return err
+		}
+		return fmt.Errorf("it has %v of %d rows", g.hits, rows)
+	})
+	for _, x := range p.unique() {
+		for key := range r.Keys {
+			r.insist("a lookup", func(ctx context.Context, n Node) error { return r.lookUp(ctx, n, p, lookup{index: x, key: key + 1}) })
+		}
+	}
+	for _, x := range p.indexes() {
+		r.verify(x)
+	}
+	r.survey()
+}
