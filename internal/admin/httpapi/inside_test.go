@@ -41,7 +41,8 @@ func TestStatesNeedARightOfTheirOwn(t *testing.T) {
 	// Whatever routes are added later, this role changes nothing.
 	for _, route := range s.Routes() {
 		method, path, _ := strings.Cut(route, " ")
-		if method == "GET" || strings.Contains(path, "/query/") || strings.HasSuffix(path, "/whatif") || path == "/v1/data/scan" || path == "/v1/rewind/plan" {
+		if method == "GET" || strings.Contains(path, "/query/") || strings.HasSuffix(path, "/whatif") || path == "/v1/data/scan" || path == "/v1/rewind/plan" ||
+			path == "/v1/indexes/{type}/verify" || path == "/v1/indexes/{type}/wait" {
 			continue
 		}
 		path = strings.NewReplacer("{name}", "orders", "{node}", "a", "{op}", "add", "{type}", "counter").Replace(path)

@@ -44,8 +44,11 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 		if _, ok := methods["get"]; !ok || path == "/metrics" || strings.Contains(path, "/watch/") || strings.Contains(path, "/follow/") || path == "/v1/follow" {
 			continue
 		}
-		path = strings.NewReplacer("{name}", "orders", "{node}", "a").Replace(path)
-		code, body, _ := ask(t, s, "GET", path, "")
+		path, query := strings.NewReplacer("{name}", "orders", "{node}", "a").Replace(path), ""
+		if strings.HasPrefix(path, "/v1/indexes/") {
+			query = "?index=email"
+		}
+		code, body, _ := ask(t, s, "GET", path+query, "")
 		if code != 200 {
 			t.Errorf("%s: %d %s", path, code, body)
 		} else if err := d.CheckAnswer("GET", path, []byte(body)); err != nil {

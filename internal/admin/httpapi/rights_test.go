@@ -21,7 +21,7 @@ var routeKinds = map[string]*regexp.Regexp{
 	"names":   regexp.MustCompile(`^GET /v1/(names|types|openapi.json)$`),
 	"query":   regexp.MustCompile(`/(query|watch)/\{op\}$|/follow/\{stream\}$`),
 	"command": regexp.MustCompile(`/call/\{op\}$|^POST /v1/(transactions|calls)$`),
-	"state":   regexp.MustCompile(`^GET /v1/groups/\{name\}/(state|rows|history)$|/v1/data/(schema|scan)$|^GET /v1/rewind$|/v1/rewind/plan$`),
+	"state":   regexp.MustCompile(`^GET /v1/groups/\{name\}/(state|rows|history)$|/v1/data/(schema|scan)$|^GET /v1/rewind$|/v1/rewind/plan$|/v1/indexes/\{type\}/(rows|duplicates|verify|wait)$`),
 	"change":  regexp.MustCompile(`^GET /debug/pprof/[{a-z][^$]`),
 	"fleet":   regexp.MustCompile(`^POST /v1/(balance/whatif|nodes/check)$`),
 }

@@ -20,6 +20,7 @@ var operationPages = part{
 			{path: "docs/alerts.md"},
 			{path: "docs/operations/console.md"},
 			{path: "docs/operations/inspect.md"},
+			{path: "docs/operations/indexes.md"},
 			{path: "docs/operations/erase.md"},
 		},
 		"backup": {
@@ -86,7 +87,7 @@ var operationPages = part{
 	notRun: map[string][]string{
 		"only names a command, or leaves something to fill in": {
 			"fleetctl certs", "fleetctl group show", "fleetctl archive rm NAME",
-			"fleetctl sql", "fleetctl export", "fleetctl import", "fleetctl row",
+			"fleetctl sql", "fleetctl export", "fleetctl import", "fleetctl row", "fleetctl index",
 			"fleetctl --addr https://HOST/fleet --token-file secrets/admin.token doctor",
 		},
 		"is a step of .ci/run": {"go run ./cmd/fleetd demo --for 10m"},
@@ -96,6 +97,8 @@ var operationPages = part{
 			"fleetctl effect cancel channel/7 --action export", "fleetctl effect cancel order/17 --action notify",
 			"fleetctl timer cancel room/42 expire eve", "fleetctl timer cancel room/42 expire --waiting",
 			"fleetctl message cancel wallet/ann wallet/bob",
+			"fleetctl index wait user email --timeout 30m", "fleetctl index get user email ann@example.com", "fleetctl index duplicates user email",
+			"fleetctl index verify user email", "fleetctl index rebuild user email --shards 16", "fleetctl index drop user email",
 		},
 		"needs a group that a bug has stopped": {"fleetctl group skip --at 17.0 orders", "fleetctl group release orders"},
 		"needs a container engine": {
