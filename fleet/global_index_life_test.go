@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -219,10 +218,11 @@ func TestARestoreKeepsGlobalIndexes(t *testing.T) {
 		r.has("t/a", 1, "ann")
 		r.has("t/b", 2, "bob")
 		r.isNamed("t/b", "chess")
-		file, tenant := r.backsUp(), view.Selection{Prefix: "t/"}
-		if bytes.Contains(file, []byte("raftfleet.index")) {
-			r.Fatal("the backup has shards")
+		file, made := backUp(r.T, r.node, view.BackupOptions{})
+		if made.Groups != 2 {
+			r.Fatalf("the backup has shards: %+v", made)
 		}
+		tenant := view.Selection{Prefix: "t/"}
 		r.loses("t/a", 1)
 		r.loses("t/b", 2)
 		r.has("t/a", 3, "bob") // the entries of these two outlast their objects
@@ -290,42 +290,38 @@ func TestAnArchiveAndAFirstStateKeepGlobalIndexes(t *testing.T) {
 }
 
 func TestABackupHasNoKeyTwiceWhileKeysMove(t *testing.T) {
-	withClubs(t, 3, func(r lifeRig) {
-		const movers, objects = 4, 24
-		for i := range objects {
-			r.isNamed(fmt.Sprint("o", i), "")
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs().indexed()
+		files := group.Stream[[]byte](c.Definition, "files")
+		upload := group.Command0WithMeta(c.Definition, "upload", func(meta group.Meta, _ *club) (group.None, error) {
+			_, err := files.In(meta).Append(make([]byte, 200<<10))
+			return group.None{}, err
+		})
+		r := startClubs(t, c, fleet.Config{Backups: fleet.Backups{Rate: 1 << 20}})
+		r.has("a", 1, "ann")
+		for i := range 24 { // the backup needs several seconds for these
+			_, err := upload.Call(r.ctx, r.via, fmt.Sprint("m", i))
+			r.must(err)
 		}
-		var stop atomic.Bool
-		var all sync.WaitGroup
-		for key := range movers {
-			all.Go(func() {
-				for i := key; !stop.Load(); i += 7 {
-					name := fmt.Sprint("o", i%objects)
-					_, taken := r.put.Call(r.ctx, r.via, name, clubMember{key, fmt.Sprint(key), 0})
-					time.Sleep(5 * time.Millisecond)
-					if _, err := r.leave.Call(r.ctx, r.via, name, key); err != nil || taken != nil {
-						r.Error(taken, err)
-					}
-				}
-			})
-		}
-		slow := new(slowFile)
-		_, err := r.node.Backup(r.ctx, slow, view.BackupOptions{})
-		stop.Store(true)
-		all.Wait()
-		r.must(err)
-		empty := startClubs(r.T, r.clubs, fleet.Config{})
-		empty.owns("0", "")
-		restored(r.T, empty.node, view.RestoreOptions{Selection: view.Selection{Prefix: "o"}}, slow.data) // it would refuse a duplicate
+		r.has("z", 2, "bob")
+		time.Sleep(time.Second) // a request that acknowledges its changes would make z save its state anyway
+		var mover sync.WaitGroup
+		mover.Go(func() {
+			time.Sleep(time.Second)
+			_, left := r.leave.Call(r.ctx, r.via, "a", 1)
+			if _, err := r.put.Call(r.ctx, r.via, "z", clubMember{1, "ann", 1}); err != nil || left != nil {
+				t.Error(left, err)
+			}
+		})
+		file := r.backsUp()
+		r.owns("ann", "z")
+		mover.Wait()
+		empty := startClubs(t, r.clubs, fleet.Config{})
+		empty.owns("ann", "")
+		restored(t, empty.node, view.RestoreOptions{Selection: view.Selection{Names: []string{"a", "z"}}}, file)
+		empty.owns("ann", "a")
 	})
-}
-
-type slowFile struct{ data []byte }
-
-func (f *slowFile) Write(b []byte) (int, error) {
-	time.Sleep(5 * time.Millisecond)
-	f.data = append(f.data, b...)
-	return len(b), nil
 }
 
 func TestAnEraseReachesGlobalIndexes(t *testing.T) {

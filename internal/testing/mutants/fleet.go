@@ -41,7 +41,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "serves-before-a-majority-has-its-state", Hazard: 61, File: "internal/cluster/control/group_load.go", Level: ByFleets,
-		Old: "if err = ctl.states.load(ctx, g, first, state); err == nil {", New: "if err = ctl.states.sendState(ctx, first, StateHead{Group: g.ID, Epoch: g.PhaseEpoch}, state); err == nil {",
+		Old: "return ctl.states.load(ctx, g, first, state)", New: "return ctl.states.sendState(ctx, first, StateHead{Group: g.ID, Epoch: g.PhaseEpoch}, state)",
 		CaughtBy: fleetSeeds,
 	},
 	{

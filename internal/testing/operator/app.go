@@ -49,6 +49,9 @@ type objectType struct {
 	group.Type
 	change *group.Operation[state, change, group.None]
 	read   *group.Operation0[state, object]
+	// These are nil in a run without global indexes.
+	byText   *group.GlobalIndexOf[string, entry]
+	byAmount *group.GlobalIndexOf[int64, entry]
 }
 
 // A build has the types of one version, by name.
@@ -56,15 +59,15 @@ type build map[string]objectType
 
 const window = 24 * time.Hour
 
-func newBuild(version int, keep time.Duration) build {
+func (r *run) newBuild(version int, keep time.Duration) build {
 	b := make(build)
 	for _, name := range typeNames {
-		b[name] = defineType(name, version, keep)
+		b[name] = defineType(name, version, keep, r.indexed())
 	}
 	return b
 }
 
-func defineType(name string, version int, keep time.Duration) objectType {
+func defineType(name string, version int, keep time.Duration, indexed bool) objectType {
 	d := group.DefineObject(name, func() *state { return new(state) }).OnDemand(group.OnDemand{}).KeepHistory(keep)
 	entries := group.Table(d, "entries", func(e entry) uint64 { return e.ID }).KeyFields("ID")
 	receipts := group.Stream[int64](d, "receipts")
@@ -96,5 +99,10 @@ func defineType(name string, version int, keep time.Duration) objectType {
 		}
 		return o, err
 	}
-	return objectType{d, group.CommandWithMeta(d, "change", apply), group.Query0WithMeta(d, "read", read)}
+	t := objectType{Type: d, change: group.CommandWithMeta(d, "change", apply), read: group.Query0WithMeta(d, "read", read)}
+	if indexed {
+		t.byText = group.GlobalIndex(entries, "text", func(e entry) string { return e.Text }).Unique().Where(func(e entry) bool { return isKey(e.Text) }).Shards(2)
+		t.byAmount = group.GlobalIndex(entries, "amount", func(e entry) int64 { return e.Amount }).Shards(2)
+	}
+	return t
 }

@@ -48,18 +48,25 @@ func (r *run) restore() bool {
 	if len(r.backups) == 0 {
 		return false
 	}
-	b := recent(r, r.backups)
-	data := b.data.migrated(b.version, r.version)
-	s, args := selection{}, []string{"backup", "restore", b.path}
-	switch names := keysOf(data.only(s)); r.rand.IntN(3) {
+	b, s := recent(r, r.backups), selection{}
+	switch names := keysOf(b.data.only(s)); r.rand.IntN(3) {
 	case 0:
 		if len(names) == 0 {
 			return false
 		}
 		s.name = oneOf(r, names...)
-		args = append(args, "--group", s.name)
 	case 1:
 		s.prefix = oneOf(r, tenants...)
+	}
+	r.restoreFrom(b, s)
+	return true
+}
+
+func (r *run) restoreFrom(b *backup, s selection) {
+	data, args := b.data.migrated(b.version, r.version), []string{"backup", "restore", b.path}
+	if s.name != "" {
+		args = append(args, "--group", s.name)
+	} else if s.prefix != "" {
 		args = append(args, "--prefix", s.prefix, "--drop-lingering")
 	}
 	if s == (selection{}) {
@@ -69,6 +76,12 @@ func (r *run) restore() bool {
 		r.startFleet()
 	} else {
 		r.remove(s)
+	}
+	if r.hasDuplicate(r.now.replaced(s, data)) {
+		r.refusedForKey("restore", r.ctl(args...), "nothing was restored")
+		r.now = r.now.replaced(s, nil)
+		r.forget(s)
+		return
 	}
 	restored := r.expect(r.ctl(args...), 0, `(\d+) groups? restored\n`)[0]
 	if s == (selection{}) {
@@ -81,7 +94,6 @@ func (r *run) restore() bool {
 	}
 	r.now = r.now.replaced(s, data)
 	r.forget(s)
-	return true
 }
 
 // settled returns the restored data of a backup that callers have raced with. An undecided transaction may still commit in it.

@@ -7,7 +7,8 @@ func (r *run) deploy() bool {
 	if r.version == 3 {
 		return false
 	}
-	next := newBuild(r.version+1, window)
+	next := r.newBuild(r.version+1, window)
+	repeated := r.tally[callRepeated.name]
 	others := r.perhapsRacing(0, nil, func() {
 		r.tell("version %d is deployed", r.version+1)
 		for i := range r.nodes {
@@ -16,6 +17,11 @@ func (r *run) deploy() bool {
 	})
 	r.edited(r.now.after(others).migrated(r.version, r.version+1))
 	r.version, r.build = r.version+1, next
+	if r.indexed() { // a migration has the indexes built again
+		r.tally[callAwaitedIndex.name] += r.tally[callRepeated.name] - repeated
+		r.tally[callRepeated.name] = repeated
+		r.awaitIndexes()
+	}
 	return true
 }
 
@@ -26,7 +32,7 @@ func (r *run) canary() bool {
 	}
 	i, keep := r.rand.IntN(len(r.nodes)), oneOf(r, 0, time.Second)
 	r.tell("node %d runs a canary with KeepHistory(%v)", i, keep)
-	r.redeploy(i, newBuild(r.version, keep))
+	r.redeploy(i, r.newBuild(r.version, keep))
 	for range 2 {
 		r.traffic()
 		r.endStep()

@@ -14,6 +14,7 @@
 //	nodes.go       the fleet
 //	callers.go     the calls that race with a command
 //	cut.go         which outcomes of such a race are legal
+//	indexes.go     global indexes, which the odd seeds above 1,000 have
 //	files.go       reading and writing CSV, JSON Lines and SQLite
 //
 // Each of the other files has one kind of step. The test is in cmd/fleetctl, since a main package cannot be imported.

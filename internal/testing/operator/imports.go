@@ -2,6 +2,7 @@ package operator
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -136,10 +137,18 @@ func (r *run) afterImport(in *input) (w world, unchanged, forbidden int) {
 // runImport imports a file from its first line, and reports whether that has succeeded.
 func (r *run) runImport(in *input, flags ...string) bool {
 	var result Result
-	others := r.perhapsRacing(1, in.objects(), func() { result = r.ctl(in.command(flags...)...) })
-	r.edited(r.now.after(others))
+	command, taken := func() { result = r.ctl(in.command(flags...)...) }, r.needsTakenKey(in)
+	if taken { // a caller could free the key
+		command()
+	} else {
+		r.edited(r.now.after(r.perhapsRacing(1, in.objects(), command)))
+	}
 	r.tally["imports"]++
 	want, unchanged, forbidden := r.afterImport(in)
+	if taken && (forbidden == 0 && r.hasDuplicate(want) || strings.Contains(result.Errors, "global index")) {
+		r.importRefused(result, want)
+		return false
+	}
 	if forbidden > 0 {
 		r.allow(importStopped)
 		r.expect(result, 6, "the import has stopped at")

@@ -84,6 +84,12 @@ var undoPattern = regexp.MustCompile(`To undo it: fleetctl (rewind .*--to (\S+).
 // rewindTo runs a rewind. If that has changed anything, it returns the printed command that undoes it, and the moment to which that goes.
 func (r *run) rewindTo(m *moment, s selection, args []string) (before *moment, undo []string) {
 	var result Result
+	if r.hasDuplicate(r.now.replaced(s, m.data)) {
+		if result = r.ctl(append(args, "-y")...); strings.Contains(result.Out, "global index") || !r.pastRefused(m, s, result) {
+			r.refusedForKey("rewind", result, "cannot be rewound, so nothing was changed")
+		}
+		return nil, nil
+	}
 	others := r.perhapsRacing(oneOf(r, 1, 2, 2), nil, func() { result = r.ctl(append(args, "-y")...) })
 	target, untouched := m.data.migrated(m.version, r.version), r.now.after(others)
 	if result.Code != 0 && len(r.now.only(s))+len(target.only(s)) == 0 && strings.Contains(result.Errors, "has no object") {

@@ -60,6 +60,7 @@ var steps = []step{
 	{"canary", 1, (*run).canary},
 	{"unused object", 1, (*run).addUnused},
 	{"large overwrite", 6, (*run).overwriteMuch},
+	{moveKeyStep, 10, (*run).moveKey},
 }
 
 const (
@@ -99,7 +100,7 @@ func Run(t *testing.T, seed uint64, fleetctl Fleetctl, tally Tally) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		r := &run{t: t, ctx: ctx, seed: seed, fleetctl: fleetctl, tally: tally, rand: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir()}
-		r.version, r.build, r.now = 1, newBuild(1, window), make(world)
+		r.version, r.build, r.now = 1, r.newBuild(1, window), make(world)
 		r.nodes = make([]*node, oneOf(r, 1, 3, 3))
 		defer func() {
 			cancel()
@@ -119,7 +120,7 @@ func Run(t *testing.T, seed uint64, fleetctl Fleetctl, tally Tally) {
 func (r *run) takeSteps() {
 	var deck []step // each seed lacks some kinds of steps, so that the others meet more often
 	for i, s := range steps {
-		if i > 0 && r.chance(25) {
+		if s.name == moveKeyStep && !r.indexed() || i > 0 && s.name != moveKeyStep && r.chance(25) {
 			continue
 		}
 		for range s.weight {
@@ -148,6 +149,7 @@ func (r *run) takeSteps() {
 func (r *run) endStep() {
 	time.Sleep(oneOf(r, 10*time.Millisecond, 10*time.Millisecond, 10*time.Millisecond, unloadTime))
 	r.same("the application's data", r.read(), r.now)
+	r.checkIndexes()
 	for _, n := range r.nodes {
 		r.must(n.running.Load().Err())
 	}

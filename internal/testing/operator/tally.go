@@ -17,17 +17,20 @@ type allowance struct {
 }
 
 var (
-	callRepeated    = allowance{"a call had to be repeated", "calls", 5}
-	importStopped   = allowance{"an import stopped at a row that its mode forbids", "imports", 25}
-	resumeRefused   = allowance{"an import refused to continue after its rows had changed", "resume", 80}
-	resumeKept      = allowance{"a resumed import kept a later edit of its rows", "resume", 40}
-	historyGone     = allowance{"the past was refused after an erase, a removal or a restore", "uses of the past", 30}
-	nothingChosen   = allowance{"a rewind selected no object", "rewind", 5}
-	oldRows         = allowance{"a backup with rows from before a migration was refused", "reads of backups", 60}
-	comparedAsText  = allowance{"a query warned that it compares a time as text", "sql", 15}
-	outsideDecision = allowance{"a partial restore lost its part of a racing transaction with another tenant", "restore", 5}
+	callRepeated     = allowance{"a call had to be repeated", "calls", 5}
+	importStopped    = allowance{"an import stopped at a row that its mode forbids", "imports", 25}
+	resumeRefused    = allowance{"an import refused to continue after its rows had changed", "resume", 80}
+	resumeKept       = allowance{"a resumed import kept a later edit of its rows", "resume", 40}
+	historyGone      = allowance{"the past was refused after an erase, a removal or a restore", "uses of the past", 30}
+	nothingChosen    = allowance{"a rewind selected no object", "rewind", 5}
+	oldRows          = allowance{"a backup with rows from before a migration was refused", "reads of backups", 60}
+	comparedAsText   = allowance{"a query warned that it compares a time as text", "sql", 15}
+	outsideDecision  = allowance{"a partial restore lost its part of a racing transaction with another tenant", "restore", 5}
+	callAwaitedIndex = allowance{"a call waited until a unique index was built for a migration", "calls", 3}
+	keyWasInTheWay   = allowance{"an import stopped at a key that it would have freed later", "imports", 10}
 
-	allowances = []allowance{callRepeated, importStopped, resumeRefused, resumeKept, historyGone, nothingChosen, oldRows, comparedAsText, outsideDecision}
+	allowances = []allowance{callRepeated, importStopped, resumeRefused, resumeKept, historyGone, nothingChosen, oldRows, comparedAsText, outsideDecision,
+		callAwaitedIndex, keyWasInTheWay}
 )
 
 // slack is how far a small sample may exceed a cap.
