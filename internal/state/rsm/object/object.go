@@ -33,7 +33,7 @@ type Object struct {
 	Incomplete error
 
 	evaluated   bool // this build has computed the next entry, so the drift stays
-	ItemsWaited bool // for the timers of the last evaluation, see schedule.Stage
+	ItemsWaitedIn uint64 // the index of the last entry in which they waited for timers, or 0. See schedule.Stage
 }
 
 // Drift returns how the stored object differs from the type in this build, as far as commands and queries have found. It is nil if it does not.

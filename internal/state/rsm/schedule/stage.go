@@ -41,7 +41,7 @@ type Stage struct {
 func (s *Stage) Begin(items []protocol.Item) {
 	d := s.Draft
 	d.BeginCommands()
-	if o := d.State.Object; o != nil && o.ItemsWaited && len(items) > 0 {
+	if o := d.State.Object; o != nil && o.ItemsWaitedIn != 0 && o.ItemsWaitedIn == d.State.Index && len(items) > 0 {
 		return
 	}
 	s.fireTimers()
@@ -50,10 +50,14 @@ func (s *Stage) Begin(items []protocol.Item) {
 	}
 }
 
-// Finish implements stage.Stage.
+// Finish implements stage.Stage. What it notes must not affect another evaluation of the same entry, as after a key was refused.
 func (s *Stage) Finish() error {
-	if o := s.Draft.State.Object; o != nil {
-		o.ItemsWaited = s.itemsWait
+	switch o, index := s.Draft.State.Object, s.Draft.State.Index; {
+	case o == nil:
+	case s.itemsWait:
+		o.ItemsWaitedIn = index + 1
+	case o.ItemsWaitedIn > index:
+		o.ItemsWaitedIn = 0
 	}
 	return nil
 }
