@@ -69,6 +69,14 @@ func TestHazard360_Indexes(t *testing.T) {
 	search(t, indexes.New(sim.Indexes(nil), indexes.Theme(*theme)), 3, 24)
 }
 
+// A timer whose key was refused never fired, because its first evaluation had put off the items of the entry.
+func TestHazard360_ATimerInAnObjectWithHistory(t *testing.T) {
+	t.Parallel()
+	if f := indexes.New(sim.Indexes(nil), "rewinds").Try(5); !f.Passing() {
+		t.Error(f)
+	}
+}
+
 // keyless is a system whose commands lose their keys.
 type keyless struct{ model.System }
 

@@ -95,6 +95,7 @@ func (c *change) String() string {
 type app struct {
 	settings
 	now      func() int64
+	note     func(format string, args ...any)
 	changes  []*change  // by ID
 	versions []*version // by number; the first one is nil
 	known    map[string]*version
@@ -210,6 +211,9 @@ func (p *program) edit(m group.Meta, s *state, v *version, e edit) (err error) {
 		v.rows[w.ID] = row{}
 	} else if err == nil {
 		v.rows[w.ID] = w
+	}
+	if c.cause != nil && !isAnswer(err) {
+		p.note("  #%d is refused: %v", c.id, err)
 	}
 	c.misfit = c.misfit || errors.Is(err, group.ErrStateMismatch)
 	if !c.swallows || !errors.Is(err, group.ErrDuplicate) {

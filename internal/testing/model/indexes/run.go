@@ -94,7 +94,7 @@ type runner struct {
 
 func (t Target) run(c *Case, seed uint64) driver.Result {
 	r := &runner{Result: driver.NewResult(), shaken: -int64(calmAfter)}
-	r.app = app{settings: c.settings, now: r.tick, changes: []*change{nil}, versions: []*version{nil}, known: make(map[string]*version)}
+	r.app = app{settings: c.settings, now: r.tick, note: r.note, changes: []*change{nil}, versions: []*version{nil}, known: make(map[string]*version)}
 	r.install(c.First)
 	err := t(seed, func(node int) []group.Type { return []group.Type{r.programs[node].Definition} }, func(fleet Fleet) {
 		r.Fleet, r.start = fleet, fleet.Now()

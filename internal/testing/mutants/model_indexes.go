@@ -1,0 +1,73 @@
+package mutants
+
+import "fmt"
+
+const (
+	indexCalls   = "internal/cluster/indexes/calls.go"
+	indexClaims  = "internal/cluster/indexes/claim.go"
+	indexLayouts = "internal/cluster/indexes/layouts.go"
+	indexShard   = "internal/cluster/indexes/shard/shard.go"
+	indexChanges = "internal/state/rsm/indexing/changes.go"
+	indexStage   = "internal/state/rsm/indexing/stage.go"
+	indexLocks   = "internal/state/rsm/indexing/locks.go"
+	timerStage   = "internal/state/rsm/schedule/stage.go"
+)
+
+// foundInIndexes returns a bug that the model's cases of global indexes find, with only some themes.
+func foundInIndexes(name, file, old, new, themes string) Mutant {
+	search := fmt.Sprintf("./internal/testing/model -run ^TestHazard360_Indexes$ -theme %s -seeds 60", themes)
+	return Mutant{Name: "global-index-" + name, Hazard: 360, File: file, Old: old, New: new, Level: ByModel, Scope: search, CaughtBy: search}
+}
+
+// indexMutants are bugs of global indexes.
+var indexMutants = []Mutant{
+	foundInIndexes("proof-ignores-stamps", indexCalls,
+		"f.Unsettled || a.Stamp.Before(entries[i].Stamp) {\n\t\t\tcontinue\n\t\t}", "f.Unsettled {\n\t\t\tcontinue\n\t\t}\n\t\ta.Stamp = entries[i].Stamp", "calls"),
+	foundInIndexes("proof-ignores-locks", indexLocks,
+		"return locked || v.Ledger.Frozen()", "return locked && false || v.Ledger.Frozen()", "calls"),
+	foundInIndexes("late-proof-removes-a-newer-entry", indexShard,
+		"if !found || !proof.Disproves(&e) {", "if !found {", "calls"),
+	foundInIndexes("claim-keeps-the-older-stamp", indexShard,
+		"e = old.Merged(e);", "e = old;", "calls"),
+	foundInIndexes("verdict-serves-later-items", "internal/replica/engine/claims.go",
+		"m.applier.Do(e.run)", "q.evaluation = nil\n\t\t\t\tif q.evaluate(m); q.evaluation != nil {\n\t\t\t\t\tq.evaluation.verdicts = e.verdicts\n\t\t\t\t}", "calls"),
+	foundInIndexes("redo-does-not-reclaim", "internal/state/rsm/trial/claims.go",
+		"for _, c := range claims {", "for _, c := range claims[:0] {", "calls"),
+	foundInIndexes("miss-is-not-confirmed", "internal/replica/coordinator/holds.go",
+		"for i := range misses {", "for i := range misses[:0] {", "calls"),
+	foundInIndexes("miss-ignores-the-objects-of-its-function", "internal/data/txfunc/lookups.go",
+		"if len(hits) > 0 {\n\t\t\ta.conflict =", "if len(hits) > 9 {\n\t\t\ta.conflict =", "calls"),
+	foundInIndexes("object-allows-its-own-duplicate", indexChanges,
+		"if len(v.rowsWith(x.Name, key)) > 0 {", "if len(v.rowsWith(x.Name, key)) > 1 {", "calls"),
+	foundInIndexes("object-ignores-its-stored-policy", indexStage,
+		"return s.policy.Before(p.Version) ||", "return s.policy.Version != p.Version ||", "deploys,layouts"),
+	foundInIndexes("lacking-build-writes", indexChanges,
+		"if d == nil && x.Unique && !c.Rewinds {", "if d == nil && x.Unique && false {", "deploys"),
+	foundInIndexes("lacking-build-leaves-rows-out", indexChanges,
+		"} else if d == nil {\n\t\ts.startOver(x)\n", "} else if d == nil {\n", "deploys"),
+	foundInIndexes("rollback-drops-a-unique-index", "internal/cluster/indexes/declare.go",
+		"return len(p.specs) > 0 || !x.Unique || !x.Enforced", "return true", "deploys"),
+	foundInIndexes("is-ready-with-duplicates", indexLayouts,
+		"if len(found)+open > 0 {", "if len(found)+open < 0 {", "deploys"),
+	foundInIndexes("writers-skip-the-building-layout", indexClaims,
+		"\t\tall := parcels(t, r.entries(), placeOfEntry)\n", "\t\tif t.layout.Stage == globalindex.Building {\n\t\t\tcontinue\n\t\t}\n\t\tall := parcels(t, r.entries(), placeOfEntry)\n", "layouts"),
+	foundInIndexes("keys-are-taken-without-a-complete-layout", indexClaims,
+		"case x.At(globalindex.Filled, globalindex.Ready) == nil:", "case false:", "layouts"),
+	foundInIndexes("acknowledgment-removes-newer-changes", indexChanges,
+		"rows.Range{}.Through(last)", "rows.Range{}", "calls"),
+	foundInIndexes("page-skips-verification", "internal/state/rsm/indexing/probe.go",
+		"err == nil && !keys.Has(place.Key) {", "err == nil && len(keys) < 0 {", "calls").
+		with("group/global_range.go", "case keys.Has(h.Place.Key):", "case len(keys) >= 0:"),
+	foundInIndexes("page-does-not-include", "internal/cluster/indexes/page.go",
+		"r.Type, r.Including, false)", "r.Type, nil, false)", "calls"),
+	foundInIndexes("backup-has-no-eager-cut", indexStage,
+		"s.Backup.Eager = true", "_ = s.Backup.Eager", "backups"),
+	foundInIndexes("keeps-ended-objects", "internal/cluster/indexes/keeper.go",
+		"return outlived(c, e) })", "return outlived(c, e) && false })", "calls"),
+	foundInIndexes("verdict-of-a-transaction-fails-others", "internal/data/globalindex/claims.go",
+		"case isTwice && twice.transaction != c.Transaction:", "case isTwice && twice == nil:", "calls"),
+	foundInIndexes("timer-loses-its-place", timerStage,
+		"case globalindex.IsUnavailable(run.Err):", "case globalindex.IsUnavailable(nil):", "layouts"),
+	foundInIndexes("refused-key-starves-a-timer", timerStage,
+		"o.ItemsWaitedIn == d.State.Index &&", "o.ItemsWaitedIn >= d.State.Index &&", "rewinds"),
+}
