@@ -162,7 +162,7 @@ func TestAStateHasAUniqueKey(t *testing.T) {
 			object, slug string
 			want         error
 		}{{"a", "chess", nil}, {"b", "chess", group.ErrDuplicate}, {"b", "", nil}, {"a", "", nil}, {"b", "chess", nil}} {
-			if _, err := r.rename.Call(r.ctx, r.via, c.object, c.slug); !errors.Is(err, c.want) {
+			if _, err := r.rename.Call(r.ctx, r.via, c.object, c.slug); !errors.Is(err, c.want) || r.bySlug.Taken(err) != (err != nil) || r.byEmail.Taken(err) {
 				r.Fatalf("%+v: %v", c, err)
 			}
 		}
@@ -382,5 +382,31 @@ func TestAnIndexOutlivesAShardAndARemovedObject(t *testing.T) {
 		r.must(c.byEmail.CatchUp(r.ctx, n))
 		r.owns("7", "o1")
 		r.owns("8", "")
+	})
+}
+
+func TestBuildingAnIndexLeavesNothingInMemory(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs().indexed()
+		config := fleet.Config{Types: []group.Type{c}, Defaults: group.Config{SleepAfter: 20 * time.Second, UnloadAfter: 20 * time.Second}}
+		f := fleettest.StartWith(t, config, config, config)
+		r := clubRig{t, c, t.Context(), f.Node(0)}
+		const objects, shards = 40, 12
+		for i := range objects {
+			r.joins(fmt.Sprint("o", i), clubMember{i, fmt.Sprint(i), i}, nil)
+		}
+		unloaded := func() bool {
+			return !slices.ContainsFunc(f.Nodes(), func(n *fleet.Node) bool { return n.MembersInMemory() > 1+shards })
+		}
+		r.eventually("the objects are unloaded", unloaded)
+		before := shardsOf(r, f.Node(0))
+		r.must(f.Node(0).RebuildIndex(r.ctx, "club", "email", 4))
+		r.eventually("the old shards are gone", func() bool {
+			now := shardsOf(r, f.Node(0))
+			return len(now) == shards && !slices.Equal(now, before)
+		})
+		if time.Sleep(3 * time.Second); !unloaded() {
+			t.Errorf("in memory: %d, %d, %d", f.Node(0).MembersInMemory(), f.Node(1).MembersInMemory(), f.Node(2).MembersInMemory())
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"strings"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -163,6 +164,12 @@ func (x *GlobalIndexOf[K, R]) Unique() *GlobalIndexOf[K, R] {
 	x.must(nil)
 	x.spec.Unique = true
 	return x
+}
+
+// Taken reports whether an error says that another row has a key in this index, and not in another one. It works inside a command and for its caller, as long
+// as the error keeps its text.
+func (x *GlobalIndexOf[K, R]) Taken(err error) bool {
+	return errors.Is(err, ErrDuplicate) && strings.Contains(err.Error(), fmt.Sprintf("global index %q", x.spec.Name))
 }
 
 // Where leaves out the rows for which keep returns false. Call it where the index is defined. It returns x.

@@ -121,12 +121,13 @@ func (r GlobalRange[K, R]) Page(ctx context.Context, c Caller, cursor string, li
 
 // All yields the rows, and reads them a page at a time. An error is the last thing that it yields, so check it.
 func (r GlobalRange[K, R]) All(ctx context.Context, c Caller) iter.Seq2[Hit[R], error] {
-	return r.inPages(ctx, c, 200)
+	return r.inPages(ctx, c, 16)
 }
 
+// inPages doubles the size of its pages, since each row costs a read and many loops end early.
 func (r GlobalRange[K, R]) inPages(ctx context.Context, c Caller, size int) iter.Seq2[Hit[R], error] {
 	return func(yield func(Hit[R], error) bool) {
-		for rest, cursor := r, ""; ; rest.including = nil {
+		for rest, cursor := r, ""; ; rest.including, size = nil, min(2*size, 512) {
 			page, err := rest.Page(ctx, c, cursor, size)
 			if err != nil {
 				yield(Hit[R]{}, err)

@@ -186,7 +186,7 @@ func (s *Service) probe(ctx context.Context, x *globalindex.Index, entries []glo
 		if round == behindRounds {
 			return nil, notReady("an object is being indexed or rewound")
 		}
-		if _, err := s.send(ctx, x.Type, object, true); err != nil || s.Router.Backoff(ctx, round, nil) != nil {
+		if _, err := s.send(ctx, x.Type, object, asEffect); err != nil || s.Router.Backoff(ctx, round, nil) != nil {
 			return nil, notReady("an object cannot index its rows")
 		}
 	}

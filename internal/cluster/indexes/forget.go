@@ -33,7 +33,7 @@ func (s *Service) Forget(ctx context.Context) error {
 			continue
 		}
 		if !sent[x.Type] {
-			sent[x.Type], err = true, s.sendAll(ctx, x.Type, namesOf(c, x.Type, group.Filter{}, math.MaxInt), true)
+			sent[x.Type], err = true, s.sendAll(ctx, x.Type, namesOf(c, x.Type, group.Filter{}, math.MaxInt), asVisitor)
 		}
 		if err == nil {
 			err = s.forget(ctx, x)

@@ -275,7 +275,7 @@ func (k *keeper) visitLoaded(ctx context.Context, c *catalog.Machine, x *globali
 			names = append(names, g.Name)
 		}
 	}
-	if err := k.sendAll(ctx, x.Type, names, true); err != nil {
+	if err := k.visit(ctx, x.Type, names); err != nil {
 		return x.Seen, err
 	}
 	return seen, nil

@@ -129,7 +129,7 @@ func (s *Service) Await(ctx context.Context, typeName, index string) error {
 		if err == nil {
 			v, _ := describe(c, name{typeName, index}, x)
 			if err = notReady("its state is " + v.State); v.State == view.IndexReady {
-				if err = s.eachObjects(ctx, typeName, func(names []string) error { return s.sendAll(ctx, typeName, names, false) }); err == nil {
+				if err = s.eachObjects(ctx, typeName, func(names []string) error { return s.sendAll(ctx, typeName, names, asReader) }); err == nil {
 					return nil
 				}
 			}

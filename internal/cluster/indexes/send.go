@@ -22,16 +22,33 @@ import (
 // gatherTime is how long a change waits for others of its object. Each batch costs the object an entry.
 const gatherTime = 100 * time.Millisecond
 
+// visitTime is how long the effect leaves the work to another sender, so that they do not send the same batches.
+const visitTime = 2 * time.Second
+
+// A sender says why a node sends the changes of an object.
+type sender uint8
+
+const (
+	asEffect  sender = iota
+	asVisitor        // it goes on until the object has sent everything
+	asReader         // likewise, but it leaves the last acknowledgment to the effect
+)
+
 // SendEntries implements engine.Indexes. The object replaces or cancels the effect when it hears of a batch.
 func (s *Service) SendEntries(ctx context.Context, of effects.Names, arg []byte) error {
 	if err := s.awaitOpen(ctx); err != nil {
 		return err
 	}
-	if wait := gatherTime - s.Router.Clock.Now().Sub(time.Unix(0, indexing.Since(arg))); wait > 0 && !s.Exec.Sleep(ctx, min(wait, gatherTime)) {
+	oldest, visited := indexing.ReadEffect(arg)
+	wait := min(gatherTime-s.Router.Clock.Now().Sub(oldest), gatherTime)
+	if visited {
+		wait = visitTime
+	}
+	if wait > 0 && !s.Exec.Sleep(ctx, wait) {
 		return ctx.Err()
 	}
 	for {
-		if more, err := s.send(ctx, of.Type, of.Group, true); err != nil || !more {
+		if more, err := s.send(ctx, of.Type, of.Group, asEffect); err != nil || !more {
 			return err
 		}
 	}
@@ -41,14 +58,14 @@ func (s *Service) SendEntries(ctx context.Context, of effects.Names, arg []byte)
 func (s *Service) Lags() map[string]time.Duration {
 	lags, now := make(map[string]time.Duration), s.Router.Clock.Now()
 	s.Effects.EachPending(globalindex.Reserved, func(of effects.Names, e *timers.Effect) {
-		lags[of.Type] = max(lags[of.Type], now.Sub(time.Unix(0, indexing.Since(e.Arg))))
+		oldest, _ := indexing.ReadEffect(e.Arg)
+		lags[of.Type] = max(lags[of.Type], now.Sub(oldest))
 	})
 	return lags
 }
 
-// send passes one batch of an object to the shards, and reports whether the object may have more. Unless it must acknowledge, it leaves that to the effect
-// if there is no more.
-func (s *Service) send(ctx context.Context, typeName, object string, acknowledge bool) (more bool, err error) {
+// send passes one batch of an object to the shards, and reports whether the object may have more.
+func (s *Service) send(ctx context.Context, typeName, object string, as sender) (more bool, err error) {
 	answer, err := s.inquire(ctx, typeName, object, globalindex.Inquiry{Fetch: true})
 	if errors.Is(err, errAbsent) {
 		return false, nil
@@ -78,9 +95,10 @@ func (s *Service) send(ctx context.Context, typeName, object string, acknowledge
 	if behind {
 		b.Done.Policy = policy.Encoded
 	}
-	if more = behind || b.Waits || b.More; !more && (!acknowledge || len(b.Done.Queue) == 0 && b.Done.Pass == nil) {
+	if more = behind || b.Waits || b.More; !more && (as == asReader || len(b.Done.Queue) == 0 && b.Done.Pass == nil) {
 		return false, failure
 	}
+	b.Done.Visit = as != asEffect && more
 	return more, errors.Join(failure, s.step(ctx, object, b.Group, &b.Done))
 }
 
@@ -124,10 +142,10 @@ func (s *Service) contest(ctx context.Context, t target, keys [][]byte) error {
 }
 
 // sendAll returns when the indexes have all that some objects had committed before the call.
-func (s *Service) sendAll(ctx context.Context, typeName string, objects []string, acknowledge bool) error {
+func (s *Service) sendAll(ctx context.Context, typeName string, objects []string, as sender) error {
 	return s.Exec.Each(len(objects), parallelCalls, func(i int) error {
 		for {
-			more, err := s.send(ctx, typeName, objects[i], acknowledge)
+			more, err := s.send(ctx, typeName, objects[i], as)
 			if err != nil {
 				return fmt.Errorf("object %q: %w", objects[i], err)
 			}
@@ -135,6 +153,23 @@ func (s *Service) sendAll(ctx context.Context, typeName string, objects []string
 				return nil
 			}
 		}
+	})
+}
+
+// visit is sendAll for objects that may have been idle for long. It begins with a step, because an object that is loaded for that leaves the memory again
+// as soon as it is done.
+func (s *Service) visit(ctx context.Context, typeName string, objects []string) error {
+	c, records := s.Catalog.Load(), s.Catalog.Indexes()
+	if c == nil || records == nil {
+		return notReady("this node has no copy of the catalog")
+	}
+	return s.Exec.Each(len(objects), parallelCalls, func(i int) error {
+		if g, exists := c.Group(objects[i]); exists && hasRows(g, typeName) {
+			if err := s.step(ctx, g.Name, g.ID, &globalindex.Step{Policy: records.Policy(typeName).Encoded, Visit: true}); err != nil {
+				return fmt.Errorf("object %q: %w", g.Name, err)
+			}
+		}
+		return s.sendAll(ctx, typeName, objects[i:i+1], asVisitor)
 	})
 }
 
@@ -170,7 +205,7 @@ func (s *Service) catchUp(ctx context.Context, r *globalindex.Read) (next *globa
 	if len(names) == catchUpObjects {
 		next = &globalindex.Place{Object: names[len(names)-1]}
 	}
-	return next, s.sendAll(ctx, r.Type, names, false)
+	return next, s.sendAll(ctx, r.Type, names, asReader)
 }
 
 // namesOf returns the first names of a type's objects that a filter selects, with those that linger.

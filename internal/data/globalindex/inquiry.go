@@ -68,6 +68,8 @@ type Step struct {
 	Policy []byte `msgpack:"p"` // may be empty
 	Queue  []byte `msgpack:"q"` // the key of the last change that was sent
 	Pass   *Pass  `msgpack:"s,omitempty"`
+	// Visit says that the sender goes on until the object has sent everything, so the object's own effect can wait.
+	Visit bool `msgpack:"v,omitempty"`
 	Repair string `msgpack:"r,omitempty"` // a unique index for which the object makes its own entries anew
 }
 

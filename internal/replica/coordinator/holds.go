@@ -89,7 +89,7 @@ func (c *coordination) confirmMisses(ctx context.Context, p *part) error {
 	p.vote = voteLocked
 	for i := range misses {
 		if found, err := indexes.ReadIndex(ctx, &misses[i]); err != nil || found.NotReady != "" || len(found.Hits) > 0 {
-			p.vote, p.outcome = voteFailed, transaction.Conflict(0)
+			p.outcome, p.vote = transaction.Conflict(0), voteFailed
 			break
 		}
 	}

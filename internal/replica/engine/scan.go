@@ -48,23 +48,58 @@ const sleepAgainTicks = 40
 // sleepAgain undoes what a scan has done to a member that slept, unless it was called meanwhile.
 func (m *member) sleepAgain(unloadAt int64, ticks int) {
 	m.whileRunning(func() {
-		l := m.loop
-		if commands, queries := m.traffic.Rates(l.now()); commands+queries > 0 || m.applier.UnloadAfter() == 0 {
-			return
-		}
-		switch {
-		case !m.idle():
-		case m.pace() == liveness.Ticking:
-			m.core.SleepEarly(0)
-		case m.pace() == liveness.Quiet && m.core.SleepAlone():
-			l.setPace(m, liveness.Asleep)
-			l.touch(m)
-		}
-		if m.pace() == liveness.Asleep && m.core.Asleep() {
-			l.putOff(m, liveness.Asleep, time.Duration(max(1, unloadAt-l.now())))
-		} else if ticks > 0 {
+		if commands, queries := m.traffic.Rates(m.loop.now()); commands+queries == 0 && !m.sleepUntil(unloadAt) && ticks > 0 {
 			m.host.exec.AfterFunc(m.host.tick, func() { m.sleepAgain(unloadAt, ticks-1) })
 		}
+	})
+}
+
+// sleepUntil takes an idle member one step toward sleep. Once it sleeps, it sets when the member is unloaded, and reports that there is no more to do.
+func (m *member) sleepUntil(unloadAt int64) (done bool) {
+	l := m.loop
+	switch {
+	case m.applier.UnloadAfter() == 0:
+		return true
+	case !m.idle():
+	case m.pace() == liveness.Ticking:
+		m.core.SleepEarly(0)
+	case m.pace() == liveness.Quiet && m.core.SleepAlone():
+		l.setPace(m, liveness.Asleep)
+		l.touch(m)
+	}
+	if done = m.pace() == liveness.Asleep && m.core.Asleep(); done {
+		l.putOff(m, liveness.Asleep, time.Duration(max(1, unloadAt-l.now())))
+	}
+	return done
+}
+
+// PolicyChanged is called when an object begins to follow other global indexes. If the member was loaded just for that, it leaves when it has indexed its
+// rows. Otherwise a new index would push the groups that are in use out of the memory.
+func (e *applyEvents) PolicyChanged() {
+	m := (*member)(e)
+	m.whileRunning(func() {
+		if at := m.stay.loadedAt; at != 0 && secondOf(m.loop.now())-at <= 2 {
+			m.leaveWhenIdle(sleepAgainTicks, indexingTicks)
+		}
+	})
+}
+
+func secondOf(monotonic int64) uint32 { return uint32(monotonic/int64(time.Second)) + 1 }
+
+// indexingTicks is how long leaveWhenIdle waits for effects.
+const indexingTicks = 10_000
+
+// leaveWhenIdle unloads a member once it has no effects. It gives up if calls then keep the member awake for so many ticks.
+func (m *member) leaveWhenIdle(ticks, effectTicks int) {
+	m.host.exec.AfterFunc(m.host.tick, func() {
+		m.whileRunning(func() {
+			switch m.stay.used.Store(false); {
+			case m.applier.Leadership.Effects().Len() > 0 && effectTicks > 0:
+				m.leaveWhenIdle(ticks, effectTicks-1)
+			case !m.sleepUntil(0) && ticks > 0:
+				m.leaveWhenIdle(ticks-1, effectTicks)
+			}
+		})
 	})
 }
 

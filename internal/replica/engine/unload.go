@@ -43,6 +43,7 @@ type residence struct {
 	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
 	passing  bool        // it leaves the memory when its calls end, see residency.Memory.Churns
 	called   bool        // it was loaded for a call, and not for a snapshot
+	loadedAt uint32      // see secondOf; 0 if it was never unloaded
 }
 
 const (

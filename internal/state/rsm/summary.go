@@ -5,6 +5,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
+	"hash/crc32"
 )
 
 // Summary is what the engine must know of the ledger between two entries.
@@ -17,6 +18,7 @@ type Summary struct {
 	Life      uint64      // likewise
 	Frozen    bool        // see ledger.Ledger.Frozen
 	Inherited bool        // there are effects, and all are those of a group that had the name before
+	Policy    uint32      // a checksum of the global indexes that the object follows, 0 if there are none
 	// EndsAt is a time at which a dormant group can end, in ns since 1970. It is 0 while the group waits for other groups.
 	EndsAt int64
 	Cut    uint64 // of a backup that keeps a dormant group. Then EndsAt is only when to look whether that is over
@@ -34,6 +36,7 @@ func (s *State) Summary() Summary {
 	sum.ReadsWait = l.Locked() && !coordinates && !sum.Holder.IsHold()
 	sum.Errands = (l.HasErrands() || unreported) && s.Sealed == 0
 	sum.Urgent = coordinates || sum.Holder.IsHold() || l.Count(ledger.RecordPair)+l.Count(ledger.RecordClosing) > 0 || unreported
+	sum.Policy = crc32.ChecksumIEEE(l.Get(ledger.IndexesKey))
 	sum.Inherited = s.Effects.Len() > 0 && s.Effects.Attached() == 0
 	if sum.Dormant && !sum.Frozen && !l.AwaitsOthers() && !s.owesEffects() {
 		until := s.owesUntil()

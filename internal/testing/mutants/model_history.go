@@ -81,7 +81,7 @@ var historyMutants = []Mutant{
 	foundInThePast("rewind-stops-after-a-step", 342, "internal/data/tables/rewind.go",
 		"last && more || !last && tx.StepIsFull()", "!last && more && tx.StepIsFull()", "large"),
 	foundInThePast("rewind-skips-the-change-stream", 342, "internal/data/tables/rewind.go",
-		"return tx.feed(t, r, present, row)", "return nil", "rewinds"),
+		"return tx.replace(t, r, key, present, row)", "tx.set(t.Name, key, row)\n\treturn nil", "rewinds"),
 	foundInThePast("rewind-fires-timers-again", 342, "internal/state/rsm/timeline/rewind.go",
 		"case !fired || again:", "case !fired || again || present == nil:", "rewinds"),
 	foundInThePast("rewind-keeps-newer-timers", 342, "internal/state/rsm/timeline/rewind.go",

@@ -204,6 +204,9 @@ func (g *replicaSet) sendMalformed() {
 		}
 	default:
 		kind := protocol.RequestKind(1 + g.below(int(protocol.RequestHistory)+1))
+		if kind > protocol.RequestHistory { // a kind that no release knows
+			kind = 200
+		}
 		g.request(protocol.Request{Kind: kind, Number: uint64(g.below(7)), Body: pick(g.world, nil, []byte{1, 2})}, nil)
 	}
 }

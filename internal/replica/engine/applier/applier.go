@@ -82,6 +82,7 @@ type Events interface {
 	Failed(reason error)
 	SettingsChanged()
 	LifeChanged()
+	PolicyChanged()
 	Summed(index, checksum uint64)
 	Saved(consensus.SnapshotMeta)
 	// Encoded says why the machine could not write its state, or that it could.

@@ -56,10 +56,13 @@ func (a *Applier) applyBatch(t *task) error {
 	if !wasObject && a.state.IsObject() {
 		a.becameObject()
 	}
-	life := a.Ledger().Life
+	life, policy := a.Ledger().Life, a.Ledger().Policy
 	defer a.Leadership.tellUsed()
 	if a.publish(&a.state); a.hooks != nil && a.Ledger().Life != life {
 		a.events.LifeChanged()
+	}
+	if a.Ledger().Policy != policy {
+		a.events.PolicyChanged()
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
@@ -170,12 +171,12 @@ func (s *Stage) drop(space string) {
 func (s *Stage) startEffect() {
 	d := s.Draft
 	if d.State.InFleet && hasWork(d.Journal()) && !d.State.Ledger.Dormant() && d.Argument(globalindex.Reserved, "") == nil && d.State.Effects.HasRoom() {
-		s.renewEffect()
+		s.renewEffect(false)
 	}
 }
 
-// renewEffect starts the effect with the time of the oldest change.
-func (s *Stage) renewEffect() {
+// renewEffect starts the effect anew, see ReadEffect.
+func (s *Stage) renewEffect(visited bool) {
 	j, oldest := s.Draft.Journal(), s.Draft.Now
 	for _, b := range j.Scan(queueSpace, rows.Range{}) {
 		c, _ := changeFormat.Decode(b)
@@ -186,21 +187,21 @@ func (s *Stage) renewEffect() {
 		p, _ := passFormat.Decode(b)
 		oldest = min(oldest, p.Time)
 	}
-	_ = s.Draft.Do(globalindex.Reserved, "", binary.AppendVarint(nil, oldest))
+	_ = s.Draft.Do(globalindex.Reserved, "", append(binary.AppendVarint(nil, oldest), binfmt.ByteOf(visited)))
 }
 
 // Serve implements stage.Server. A probe passes a lock, and a step waits for it.
 func (s *Stage) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
 	q, err := globalindex.InquiryFormat.Decode(r.Body)
 	switch {
-	case !c.IsObject:
-		return protocol.Answer{}, fmt.Errorf("%w: only objects have global indexes, and this group is still a state machine: see fleetctl doctor", group.ErrInvalidArgument)
+	case err != nil || !c.IsObject: // no leader proposes this for a state machine
+		return protocol.Answer{}, protocol.ErrBadRequest
 	case !feature.GlobalIndexes.In(c.Rules):
 		return protocol.Answer{}, fmt.Errorf("its leader has not heard of the upgrade yet: %w", group.ErrOverloaded)
-	case err == nil && q.Probe != nil:
+	case q.Probe != nil:
 		q.Probe.Rows = false // they would be in the log
 		return protocol.Answer{Body: globalindex.ProbedFormat.Append(nil, s.view().probeWithProof(q.Probe))}, nil
-	case err != nil || q.Step == nil || c.Locked():
+	case q.Step == nil || c.Locked():
 		return protocol.Answer{}, protocol.ErrBadRequest
 	}
 	return s.step(q.Step)
@@ -233,8 +234,8 @@ func (s *Stage) step(step *globalindex.Step) (a protocol.Answer, err error) {
 	switch {
 	case !hasWork(d.Journal()):
 		d.CancelEffect(globalindex.Reserved, "")
-	case (moved || failure == nil) && d.Argument(globalindex.Reserved, "") != nil:
-		s.renewEffect()
+	case (moved || failure == nil || len(step.Policy) > 0 && step.Visit) && (d.Argument(globalindex.Reserved, "") != nil || d.State.Effects.HasRoom()):
+		s.renewEffect(step.Visit)
 	default:
 		s.startEffect()
 	}

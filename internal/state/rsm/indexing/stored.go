@@ -11,6 +11,7 @@
 package indexing
 
 import (
+	"time"
 	"bytes"
 	"encoding/binary"
 	"iter"
@@ -175,8 +176,8 @@ func Due(s *trial.State) bool {
 	return hasWork(s.Object.Rows()) && s.Life.Sealed == 0 && !s.Ledger.Dormant() && s.Effects.Find(globalindex.Reserved, "") == nil && s.Effects.HasRoom()
 }
 
-// Since returns the time of the oldest change that the effect with an argument has to send, in ns since 1970.
-func Since(arg []byte) int64 {
-	at, _ := binary.Varint(arg)
-	return at
+// ReadEffect reads the argument of that effect: the time of the oldest change that it has to send, and whether a visitor was sending when it began.
+func ReadEffect(arg []byte) (oldest time.Time, visited bool) {
+	at, n := binary.Varint(arg)
+	return time.Unix(0, at), n > 0 && n < len(arg) && arg[n] != 0
 }
