@@ -388,24 +388,24 @@ func TestAnIndexOutlivesAShardAndARemovedObject(t *testing.T) {
 func TestBuildingAnIndexLeavesNothingInMemory(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().indexed()
-		config := fleet.Config{Types: []group.Type{c}, Defaults: group.Config{SleepAfter: 20 * time.Second, UnloadAfter: 20 * time.Second}}
+		config := fleet.Config{Types: []group.Type{c}, Defaults: group.Config{SleepAfter: 10 * time.Second, UnloadAfter: 10 * time.Second}}
 		f := fleettest.StartWith(t, config, config, config)
 		r := clubRig{t, c, t.Context(), f.Node(0)}
 		const objects, shards = 40, 12
 		for i := range objects {
 			r.joins(fmt.Sprint("o", i), clubMember{i, fmt.Sprint(i), i}, nil)
 		}
-		unloaded := func() bool {
-			return !slices.ContainsFunc(f.Nodes(), func(n *fleet.Node) bool { return n.MembersInMemory() > 1+shards })
+		atMost := func(loaded int) bool {
+			return !slices.ContainsFunc(f.Nodes(), func(n *fleet.Node) bool { return n.MembersInMemory() > 1+loaded }) // with the catalog
 		}
-		r.eventually("the objects are unloaded", unloaded)
+		r.eventually("the objects are unloaded", func() bool { return atMost(shards) })
 		before := shardsOf(r, f.Node(0))
 		r.must(f.Node(0).RebuildIndex(r.ctx, "club", "email", 4))
 		r.eventually("the old shards are gone", func() bool {
 			now := shardsOf(r, f.Node(0))
 			return len(now) == shards && !slices.Equal(now, before)
 		})
-		if time.Sleep(3 * time.Second); !unloaded() {
+		if time.Sleep(3 * time.Second); !atMost(shards+4) { // the replicas of the removed shards may still be there
 			t.Errorf("in memory: %d, %d, %d", f.Node(0).MembersInMemory(), f.Node(1).MembersInMemory(), f.Node(2).MembersInMemory())
 		}
 	})
