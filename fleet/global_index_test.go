@@ -410,3 +410,24 @@ func TestBuildingAnIndexLeavesNothingInMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestANodeThatOnlyCallsReadsAnIndex(t *testing.T) {
+	t.Parallel()
+	c := newClubs().indexed()
+	config := func(name string, join ...string) fleet.Config {
+		cfg := testConfig(t, name, join...)
+		cfg.Types = []group.Type{c}
+		return cfg
+	}
+	store := activate(t, "z", config("store"))
+	front, err := fleet.Open(t.Context(), config("front", store.GossipAddr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer front.Close()
+	r := clubRig{t, c, patiently(t), front}
+	r.must(errors.Join(c.byEmail.CatchUp(r.ctx, front), c.byAge.CatchUp(r.ctx, front)))
+	r.joins("a", clubMember{1, "ann", 30}, nil)
+	r.owns("ann", "a")
+	r.lists(c.byAge.Including("a"), "a1:30")
+}

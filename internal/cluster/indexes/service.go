@@ -22,6 +22,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -184,19 +185,39 @@ func (s *Service) withLayout(ctx context.Context, typeName string, shape globali
 
 // Answer answers a query that is a globalindex.Read. The error is a *group.CallError.
 func (s *Service) Answer(ctx context.Context, query []byte) ([]byte, error) {
-	r, err := globalindex.DecodeRead(query)
-	var result globalindex.Result
-	if err == nil {
-		result, err = s.Read(ctx, r)
+	serve := s.Serve
+	if s.Catalog.Load() == nil {
+		serve = s.forward
 	}
+	answer, err := serve(ctx, query)
 	if err == nil {
-		return globalindex.ResultFormat.Append(make([]byte, 0, 256), result), nil
+		return answer, nil
 	}
 	failed := &group.CallError{Op: "query", Group: globalindex.Reserved, Outcome: router.ReadOutcome(err), Err: err}
 	if _, own := errors.AsType[*group.MachineError](err); own { // a client would take it for the answer of an operation
 		failed.Err = errors.New(err.Error())
 	}
 	return nil, failed
+}
+
+// forward has another node answer. A node that only calls groups has no copy of the catalog, so it does not know the indexes.
+func (s *Service) forward(ctx context.Context, query []byte) ([]byte, error) {
+	ctx, cancel := s.Router.WithTimeout(ctx)
+	defer cancel()
+	return s.Router.AtCatalog(ctx, append([]byte{byte(rpc.OpIndexRead)}, query...), true, rpc.ServeTimeout)
+}
+
+// Serve answers the query of a globalindex.Read on this node.
+func (s *Service) Serve(ctx context.Context, query []byte) ([]byte, error) {
+	r, err := globalindex.DecodeRead(query)
+	if err != nil {
+		return nil, err
+	}
+	result, err := s.Read(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return globalindex.ResultFormat.Append(make([]byte, 0, 256), result), nil
 }
 
 // Read carries out a read.

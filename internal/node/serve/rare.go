@@ -41,6 +41,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return rpc.Handle(body, rpc.With(ctx, s.Calls.ReadRows))
 	case rpc.OpScanList, rpc.OpScan:
 		return s.Scanner.Serve(ctx, op, body)
+	case rpc.OpIndexRead:
+		return s.Indexes.Serve(ctx, body)
 	case rpc.OpPast:
 		return rpc.Handle(body, rpc.With(ctx, s.Router.ServePast))
 	case rpc.OpLocate:

@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -54,6 +55,7 @@ type Parts struct {
 	Eraser     *erase.Eraser
 	Inspector  *diagnostics.Inspector
 	Scanner    *scan.Scanner
+	Indexes    *indexes.Service
 	Questions  api.Answers
 }
 

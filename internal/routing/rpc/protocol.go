@@ -90,6 +90,7 @@ const (
 	OpScan                                // scan.request: the next rows of some groups that are led there
 	OpPast                                // router.PastRequest: whether the catalog knows all objects of a time
 	OpRefuseNewer                         // as OpRefuse, for processes that release 5 still accepts
+	OpIndexRead                           // a globalindex.Read as a query, from a node that has no copy of the catalog
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
