@@ -1,6 +1,7 @@
 package fleet_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -40,5 +41,31 @@ func TestATimerThatWaitsForAnIndexKeepsItsPlace(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		r.lists(c.byAge.Including("a"), "a1:3")
+	})
+}
+
+func TestAFunctionFindsNoKeyInAnIndexWithDuplicates(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		old, next := newClubs(), newClubs().indexed()
+		f := fleettest.Start(t, 1, old)
+		for _, object := range []string{"a", "b"} {
+			clubRig{t, old, t.Context(), f.Node(0)}.joins(object, clubMember{1, "ann", 1}, nil)
+		}
+		f.Deploy(0, next)
+		r := clubRig{t, next, patiently(t), f.Node(0)}
+		r.eventually("the duplicate is found", func() bool {
+			_, _, err := next.byEmail.Get(r.ctx, r.via, "ann")
+			return err != nil && strings.Contains(err.Error(), "duplicate")
+		})
+		hit, err := group.Atomically(r.ctx, r.via, func(tx group.Caller) (group.Hit[clubMember], error) {
+			if _, err := next.leave.Call(r.ctx, tx, "a", 2); err != nil {
+				return group.Hit[clubMember]{}, err
+			}
+			hit, _, err := next.byEmail.Get(r.ctx, tx, "ann")
+			return hit, err
+		})
+		if !errors.Is(err, group.ErrIndexNotReady) {
+			t.Fatalf("it finds %+v, %v", hit, err)
+		}
 	})
 }

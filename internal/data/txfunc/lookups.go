@@ -30,10 +30,17 @@ func (a *Attempt) LookUp(ctx context.Context, of Object, read globalindex.Read) 
 	if key := a.function.Key; key != nil && key.Type == of.Type && a.objects[key.Name] == nil { // the commit locks it too
 		own = append(own, key.Name)
 	}
-	for {
+	for asked := false; ; asked = true {
 		for _, of.Name = range own {
-			if hits, err := a.probe(ctx, of, &read); err != nil || len(hits) > 0 {
-				return hits, err
+			hits, err := a.probe(ctx, of, &read)
+			if len(hits) > 0 && !asked { // only the index knows whether it is ready, and whether other rows have the key too
+				_, err = a.function.Fleet.LookUp(ctx, &read)
+			}
+			if err != nil {
+				return nil, err
+			}
+			if len(hits) > 0 {
+				return hits, nil
 			}
 		}
 		read.Skip = a.objectsOf(of.Type)
