@@ -41,6 +41,8 @@ type model struct {
 	firstCalled map[int]time.Duration  // when the first call began that leads to a script
 	receipts    map[receipt][]group.Position
 	sightings   [names][streams]sightings
+
+	owedRepeated bool // the case has used the allowance repeatedItem
 }
 
 // What a caller can be told after a fault, beside the outcomes of spec.go.

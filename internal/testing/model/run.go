@@ -139,6 +139,9 @@ func runOnce(t Target, c *Case, seed uint64) report {
 	if err != nil {
 		r.model.violate("the target does not start", "%v", err)
 	}
+	if r.model.owedRepeated {
+		r.report.Allow(repeatedItem)
+	}
 	r.report.Violation, _ = errors.AsType[*driver.Violation](r.model.err)
 	if errors.Is(r.model.err, errUndecided) {
 		r.report.GiveUp(errUndecided.Error())

@@ -395,8 +395,10 @@ func (m *model) expiries(w *world, n Name) (all []event) {
 	}
 	owes := slices.ContainsFunc(w.effects, func(e effect) bool { return e.name == n && e.key >= 0 && m.owed(e) })
 	if after > 0 && o.exists && len(o.timers) == 0 && !owes && !m.owesItems(n, o.stored()) && !o.watcher.on {
-		waits := m.app.outage.Load() && m.mayOweRepeated(n, o.stored(), o.former)
-		all = append(all, event{what: "an unused group does not end", due: o.used + after, delay: after + after/4, optional: w.exchanges(n) || m.followed(n) || waits,
+		busy := w.exchanges(n) || m.followed(n)
+		waits := !busy && m.app.outage.Load() && m.mayOweRepeated(n, o.stored(), o.former)
+		m.owedRepeated = m.owedRepeated || waits
+		all = append(all, event{what: "an unused group does not end", due: o.used + after, delay: after + after/4, optional: busy || waits,
 			happen: func(w *world) { m.commit(w, n, true) }})
 	}
 	return all

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // This file specifies tables, indexes and streams, as the documentation of package group describes them.
@@ -226,6 +228,9 @@ func (c *contents) has(stream int, items ...Item) bool {
 func (m *model) taken(s source, c *contents, number int) bool {
 	return number == 0 || !m.types[s.name.kind()].Consumers || len(m.receipts[receipt{s, number, c.items[s.stream][number-1].value}]) > 0
 }
+
+// repeatedItem counts the cases in which mayOweRepeated has let an object stay.
+var repeatedItem = driver.Allowance{Reason: "an unused object may stay for an item that an earlier life has delivered too", Burst: 5, PerMille: 1}
 
 // mayOweRepeated reports whether the receipts for the last item of a stream may all be those of former lives. A call that is repeated after its
 // key has expired appends the same item again.

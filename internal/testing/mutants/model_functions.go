@@ -36,7 +36,7 @@ var functionMutants = []Mutant{
 	foundByModel("function-that-reads-is-not-checked", functionAttempt,
 		"\tdefault:\n\t\terr = a.check()", "\tcase !succeeded:\n\t\terr = a.check()", "Grouptest", "functions"),
 	foundByModel("function-absence-is-not-confirmed", "internal/replica/coordinator/holds.go",
-		"p.vote, p.outcome = voteFailed, transaction.Conflict(0)", "p.vote, _ = voteLocked, transaction.Conflict(0)", "Grouptest", "functions,ending"),
+		"ErrWrongType):\n\t\tp.vote, p.outcome = voteFailed,", "ErrWrongType):\n\t\tp.vote, _ = voteLocked,", "Grouptest", "functions,ending"),
 	foundByModel("function-key-is-not-reserved", functionSteps,
 		"} else if known {", "} else if known && false {", "Grouptest", "functions,keys"),
 	foundByModel("function-key-is-not-kept", "internal/state/rsm/transaction/steps.go",

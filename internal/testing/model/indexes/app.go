@@ -60,7 +60,7 @@ type change struct {
 	after  time.Duration // 0 for a message
 	began  int64         // it cannot have run before
 	tried  []attempt     // in any run
-	misfit bool          // a build has refused it
+	putOff bool          // its own object has refused it
 }
 
 type edit struct {
@@ -214,8 +214,8 @@ func (p *program) edit(m group.Meta, s *state, v *version, e edit) (err error) {
 	}
 	if c.cause != nil && !isAnswer(err) {
 		p.note("  #%d is refused: %v", c.id, err)
+		c.putOff = c.putOff || errors.Is(err, group.ErrStateMismatch) || errors.Is(err, group.ErrNoSpace)
 	}
-	c.misfit = c.misfit || errors.Is(err, group.ErrStateMismatch)
 	if !c.swallows || !errors.Is(err, group.ErrDuplicate) {
 		return err
 	}

@@ -13,12 +13,12 @@ import (
 
 // Burst is about three times the most that one case has needed. PerMille is about twice the rate of the theme that needs the most.
 var (
-	afterFault      = driver.Allowance{Reason: "a call fails soon after a fault or an operator's action", Burst: 300, PerMille: 200}
-	duringDeploy    = driver.Allowance{Reason: "a call fails while builds differ, or before their indexes are ready", Burst: 600, PerMille: 400}
-	contention      = driver.Allowance{Reason: "a call fails in a healthy fleet, where calls compete for keys", Burst: 15, PerMille: 5}
-	ownDuplicate    = driver.Allowance{Reason: "a call gets ErrDuplicate, and has put one key twice itself", Burst: 150, PerMille: 150}
-	timerPutOff     = driver.Allowance{Reason: "a timer is overtaken after a build without its index has refused it", Burst: 20, PerMille: 3}
-	rowMoved        = driver.Allowance{Reason: "a page lacks a row whose key has changed meanwhile", Burst: 600, PerMille: 600}
+	afterFault      = driver.Allowance{Reason: "a call fails soon after a fault or an operator's action", Burst: 100, PerMille: 60}
+	duringDeploy    = driver.Allowance{Reason: "a call fails while builds differ, or before their indexes are ready", Burst: 450, PerMille: 400}
+	contention      = driver.Allowance{Reason: "a call fails in a healthy fleet, where calls compete for keys", Burst: 15, PerMille: 10}
+	ownDuplicate    = driver.Allowance{Reason: "a call gets ErrDuplicate, and has put one key twice itself", Burst: 90, PerMille: 80}
+	timerPutOff     = driver.Allowance{Reason: "a timer is overtaken after a full disk or a build without its index has put it off", Burst: 20, PerMille: 3}
+	rowMoved        = driver.Allowance{Reason: "a page lacks a row that has changed its key meanwhile, or is read beside a rewind, a restore or a removal", Burst: 270, PerMille: 180}
 	operatorRefused = driver.Allowance{Reason: "a rewind or a restore fails for another reason than a duplicate", Burst: 6, PerMille: 2}
 )
 
@@ -167,7 +167,7 @@ func (r *runner) checkFollowUp(f *change, made map[*change]*version) {
 			continue
 		}
 		earlier := e.cause == f.cause && e.id < f.id || e.cause != f.cause && e.after+f.after == 0 && cause.follows(made[e.cause])
-		if earlier && made[e].follows(made[f]) && !(e.after > 0 && e.misfit && r.Allow(timerPutOff)) {
+		if earlier && made[e].follows(made[f]) && !(e.after > 0 && e.putOff && r.Allow(timerPutOff)) {
 			r.fail("timers or messages run out of order", "%v runs before %v", f, e)
 		}
 	}
