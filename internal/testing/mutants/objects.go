@@ -25,7 +25,7 @@ var objectMutants = []Mutant{
 	{
 		// There is no pipeline. The nearest bug: the next evaluation continues from one whose entry was refused or lost.
 		Name: "object-continues-from-a-refused-result", Hazard: 162, File: "internal/state/rsm/evaluate.go",
-		Old: "\te.Open(data)\n", New: "if s.Object != nil && len(data) > 0 {\ndata, _ = s.view().Typed.AppendObject(nil)\n}\ne.Open(data)\n",
+		Old: "\te.open(data)\n", New: "if s.Object != nil && len(data) > 0 {\ndata, _ = s.view().Typed.AppendObject(nil)\n}\ne.open(data)\n",
 		Also: []Change{keepsResult}, CaughtBy: "./internal/state/rsm -run ^TestHazard161_163_",
 	},
 	{
