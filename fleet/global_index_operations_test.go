@@ -230,7 +230,7 @@ func TestTheStatusReportsTroubleWithIndexes(t *testing.T) {
 			t.Fatalf("%+v", o.listed("age"))
 		}
 		o = deploy(broken, 1)
-		if o.reports("global_index_lag", "global_index_stuck"); o.listed("age").Waits == "" || o.listed("age").Lag < 30 {
+		if o.reports(view.ProblemIndexDuplicates, "global_index_lag", "global_index_stuck"); o.listed("age").Waits == "" || o.listed("age").Lag < 30 {
 			t.Fatalf("%+v", o.listed("age"))
 		}
 		o = deploy(fixed, 0, 1)

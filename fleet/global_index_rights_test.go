@@ -82,6 +82,18 @@ func TestTokensLimitWhatAnIndexReveals(t *testing.T) {
 		return c.put.Call(tenant.ctx, tx, "r1", taken)
 	})
 	fails("a function", err, group.ErrDuplicate)
+	runs := 0
+	_, err = group.Atomically(tenant.ctx, tenant.via, func(tx group.Caller) (group.None, error) {
+		_, _, err := c.byEmail.Get(tenant.ctx, tx, "late")
+		if runs++; err != nil || runs > 1 {
+			return group.None{}, err
+		}
+		tenant.joins("r2", clubMember{1, "late", 50}, nil)
+		return c.put.Call(tenant.ctx, tx, "r1", clubMember{0, "ours0", 0})
+	})
+	if tenant.must(err); runs != 2 {
+		t.Fatalf("a function whose missing key was taken ran %d times", runs)
+	}
 
 	for _, token := range []string{"another-program", "the-dashboard"} {
 		r := as(token)

@@ -405,7 +405,7 @@ func TestBuildingAnIndexLeavesNothingInMemory(t *testing.T) {
 			now := shardsOf(r, f.Node(0))
 			return len(now) == shards && !slices.Equal(now, before)
 		})
-		if time.Sleep(3 * time.Second); !atMost(shards+4) { // the replicas of the removed shards may still be there
+		if time.Sleep(3 * time.Second); !atMost(shards + 4) { // the replicas of the removed shards may still be there
 			t.Errorf("in memory: %d, %d, %d", f.Node(0).MembersInMemory(), f.Node(1).MembersInMemory(), f.Node(2).MembersInMemory())
 		}
 	})
@@ -430,4 +430,89 @@ func TestANodeThatOnlyCallsReadsAnIndex(t *testing.T) {
 	r.joins("a", clubMember{1, "ann", 30}, nil)
 	r.owns("ann", "a")
 	r.lists(c.byAge.Including("a"), "a1:30")
+}
+
+// Each of two functions takes the key that the other one has found missing, so only one may succeed.
+func TestFunctionsDoNotSkewOnMissingKeys(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs().indexed()
+		f := fleettest.Start(t, 3, c)
+		r := clubRig{t, c, patiently(t), f.Node(0)}
+		r.joins("o0", clubMember{-1, "first", 0}, nil)
+		r.joins("o1", clubMember{-1, "second", 0}, nil)
+		for round := range 20 {
+			var wins atomic.Int32
+			var all sync.WaitGroup
+			for side := range 2 {
+				all.Go(func() {
+					won, err := group.Atomically(r.ctx, f.Node(side), func(tx group.Caller) (bool, error) {
+						if _, found, err := c.byEmail.Get(r.ctx, tx, fmt.Sprint(round, 1-side)); found || err != nil {
+							return false, err
+						}
+						_, err := c.put.Call(r.ctx, tx, fmt.Sprint("o", side), clubMember{round, fmt.Sprint(round, side), 0})
+						return true, err
+					})
+					if err != nil {
+						t.Error(err)
+					} else if won {
+						wins.Add(1)
+					}
+				})
+			}
+			if all.Wait(); wins.Load() != 1 {
+				t.Fatalf("round %d: %d functions have taken their keys", round, wins.Load())
+			}
+		}
+	})
+}
+
+func TestAUniqueIndexStaysThroughAMigrationAndARollback(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		email := func(m clubMember) string { return m.Email }
+		first, migrated, lagging := newClubs(), newClubs(), newClubs()
+		first.byEmail = group.GlobalIndex(first.members, "email", email).Unique()
+		group.MigrateRows(migrated.members, 1, func(m clubMember) (clubMember, error) { m.Age++; return m, nil })
+		migrated.byEmail = group.GlobalIndex(migrated.members, "email", email).Unique().SameKeysSince(1)
+		group.MigrateRows(lagging.members, 1, func(m clubMember) (clubMember, error) { m.Age++; return m, nil })
+		group.GlobalIndex(lagging.members, "email", email)
+		f := fleettest.Start(t, 3, first)
+		r := clubRig{t, first, t.Context(), f.Node(0)}
+		r.joins("a", clubMember{1, "ann", 30}, nil)
+		before := shardsOf(r, f.Node(0))
+		deploy := func(c *clubs) {
+			for n := range 3 {
+				f.Deploy(n, c)
+			}
+			time.Sleep(5 * time.Second)
+			if r.clubs, r.via = c, f.Node(0); !slices.Equal(shardsOf(r, f.Node(0)), before) {
+				t.Fatal("the index was replaced")
+			}
+		}
+		deploy(migrated)
+		r.owns("ann", "a")
+		deploy(lagging)
+		r.joins("b", clubMember{1, "ann", 30}, group.ErrStateMismatch)
+		r.must(f.Node(0).DropIndex(r.ctx, "club", "email"))
+		time.Sleep(time.Second)
+		r.joins("b", clubMember{1, "ann", 30}, nil)
+	})
+}
+
+func TestDeletingOversizedRowsLetsAnIndexBeBuilt(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		old, next := newClubs(), newClubs().indexed()
+		f := fleettest.Start(t, 1, old)
+		r := clubRig{t, old, t.Context(), f.Node(0)}
+		for i := range 20 {
+			r.joins("a", clubMember{i, fmt.Sprint(i, strings.Repeat("x", 66_000)), 0}, nil)
+		}
+		f.Deploy(0, next)
+		r = clubRig{t, next, patiently(t), f.Node(0)}
+		r.must(next.byAge.CatchUp(r.ctx, r.via))
+		for i := range 20 {
+			_, err := next.leave.Call(r.ctx, r.via, "a", i)
+			r.must(err)
+		}
+		r.must(next.byEmail.CatchUp(r.ctx, r.via))
+	})
 }

@@ -1,12 +1,15 @@
 package group
 
 import (
-	"strings"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path"
+	"runtime"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
@@ -22,6 +25,7 @@ type GlobalIndexOf[K, R any] struct {
 	source  indexSource[R]
 	spec    globalindex.Spec
 	version int
+	since   int // see SameKeysSince; 0 if it was not called
 	format  *tables.KeyFormat[K]
 	key     func(R) K // nil if there is multi
 	multi   func(R) []K
@@ -167,7 +171,7 @@ func (x *GlobalIndexOf[K, R]) Unique() *GlobalIndexOf[K, R] {
 }
 
 // Taken reports whether an error says that another row has a key in this index, and not in another one. It works inside a command and for its caller, as long
-// as the error keeps its text.
+// as the error keeps its text. It goes by the name, so give the indexes of types that share a transaction different names.
 func (x *GlobalIndexOf[K, R]) Taken(err error) bool {
 	return errors.Is(err, ErrDuplicate) && strings.Contains(err.Error(), fmt.Sprintf("global index %q", x.spec.Name))
 }
@@ -180,7 +184,8 @@ func (x *GlobalIndexOf[K, R]) Where(keep func(R) bool) *GlobalIndexOf[K, R] {
 }
 
 // Version tells the forms of an index apart. It is 1 by default. Give a new one whenever its functions return something else for any row. The fleet then
-// builds the index again once all nodes have that version, as it does after a migration of the rows. Until that is complete, reads fail, and a unique
+// builds the index again once all nodes have that version, as it does after a migration of the rows, see
+// [GlobalIndexOf.SameKeysSince]. Until that is complete, reads fail, and a unique
 // index lets no row take a key. To avoid that, add an index with another name, and drop the old one when the new one is ready.
 //
 // Call it where the index is defined. It panics if n is not positive. It returns x.
@@ -189,6 +194,18 @@ func (x *GlobalIndexOf[K, R]) Version(n int) *GlobalIndexOf[K, R] {
 		x.must(fmt.Errorf("it has version %d: give a positive one", n))
 	}
 	x.version = n
+	return x
+}
+
+// SameKeysSince declares that the migrations after a version of the rows or states change no keys of this index. The fleet then keeps the index as it is, so a
+// deploy with such a migration interrupts no reads or writes. Give the version that the rows had when the index was last built, and keep the declaration.
+//
+// Call it where the index is defined. It panics if version is not positive. It returns x.
+func (x *GlobalIndexOf[K, R]) SameKeysSince(version int) *GlobalIndexOf[K, R] {
+	if x.must(nil); version < 1 {
+		x.must(fmt.Errorf("SameKeysSince is %d: give a positive version", version))
+	}
+	x.since = version
 	return x
 }
 
@@ -217,7 +234,7 @@ func (x *GlobalIndexOf[K, R]) Dropped() *GlobalIndexOf[K, R] {
 func (x *GlobalIndexOf[K, R]) declare() *globalindex.Declared {
 	d := &globalindex.Declared{Spec: x.spec, KeyFromJSON: x.keyFromJSON}
 	version, former := x.source.schema()
-	form := sha256.Sum256(fmt.Appendf(globalindex.Fingerprint(former, x.keysOf), "%d %d %s", x.version, version, x.format.Shape))
+	form := sha256.Sum256(fmt.Appendf(globalindex.Fingerprint(former, x.keysOf), "%d %d %s", x.version, cmp.Or(x.since, version), x.format.Shape))
 	d.Form = fmt.Sprintf("%d-%x", x.version, form[:6])
 	if o := calloption.Resolve(x.source.all.options()).OnDemand; o != nil {
 		d.Replicas, d.Require = o.Replicas, o.Require
@@ -247,13 +264,23 @@ func (x *GlobalIndexOf[K, R]) keysOf(row R) tables.KeySet {
 func (x *GlobalIndexOf[K, R]) decode(b []byte) (row R, keys tables.KeySet, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("global index %q: its key function or a migration: %.200s: %w", x.spec.Name, fmt.Sprint(p), ErrPanicked)
+			err = fmt.Errorf("global index %q: its key function or a migration panics at %s (%.200s): %w", x.spec.Name, panicSite(), fmt.Sprint(p), ErrStateMismatch)
 		}
 	}()
 	if row, err = x.source.decode(b); err != nil {
 		return row, nil, err
 	}
 	return row, x.keysOf(row), nil
+}
+
+// panicSite returns the file and line of a panic. Call it from the deferred function that recovers.
+func panicSite() string {
+	callers := make([]uintptr, 8)
+	for frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)]); ; {
+		if f, more := frames.Next(); !more || !strings.HasPrefix(f.Function, "runtime.") {
+			return fmt.Sprintf("%s:%d", path.Base(f.File), f.Line)
+		}
+	}
 }
 
 func (x *GlobalIndexOf[K, R]) keyFromJSON(text []byte) ([]byte, error) {

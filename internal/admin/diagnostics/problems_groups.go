@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -146,9 +147,13 @@ func withoutLeader(group string, members int, missing, noAnswer []string) view.P
 	unreached := append(noAnswer, missing...)
 	switch {
 	case len(missing) == members && members > 0:
+		lost := "remove the group and restore it from a backup"
+		if globalindex.IsShardName(group) {
+			lost = "remove the group, and the fleet builds its index again from the objects"
+		}
 		return view.Problem{
 			Kind: "no_quorum", Thing: group, Reason: fmt.Sprintf("%d of %d members are on nodes that are gone: %s", members, members, strings.Join(missing, ", ")),
-			Remedy: "bring " + strings.Join(missing, ", ") + " back; if none of them returns, remove the group and restore it from a backup",
+			Remedy: "bring " + strings.Join(missing, ", ") + " back; if none of them returns, " + lost,
 		}
 	case len(missing)*2 >= members && len(missing) > 0:
 		recover := "fleetctl group recover " + quote.Operand(group)

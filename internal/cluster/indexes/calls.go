@@ -169,6 +169,9 @@ type finding struct {
 	locks  bool               // the holder takes the key
 }
 
+// isFrozen reports whether a rewind holds the object, and may give it the key.
+func (f finding) isFrozen() bool { return len(f.rows) == 0 && f.locks && f.holder == protocol.ID{} }
+
 // probe asks an object about some of its entries, and returns a finding for the first ones. It has at least one, and all unless they have rows.
 func (s *Service) probe(ctx context.Context, x *globalindex.Index, entries []globalindex.Entry, withRows bool) ([]finding, error) {
 	object := entries[0].Place.Object
@@ -186,7 +189,7 @@ func (s *Service) probe(ctx context.Context, x *globalindex.Index, entries []glo
 		if round == behindRounds {
 			return nil, notReady("an object is being indexed or rewound")
 		}
-		if _, err := s.send(ctx, x.Type, object, asEffect); err != nil || s.Router.Backoff(ctx, round, nil) != nil {
+		if _, err := s.send(ctx, name{x.Type, x.Name}, object, asEffect); err != nil || s.Router.Backoff(ctx, round, nil) != nil {
 			return nil, notReady("an object cannot index its rows")
 		}
 	}

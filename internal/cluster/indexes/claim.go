@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
@@ -168,10 +169,12 @@ func (r *round) find(ctx context.Context) error {
 func (r *round) awaitRecord(ctx context.Context) error {
 	for shape := r.claims[0].Shape; r.index == nil; {
 		changed, c := r.Catalog.Changed(), r.Catalog.Load()
-		if c != nil && !expected(c, r.of.Type, shape) {
+		if c != nil && !r.expected(c, r.of.Type, shape) {
 			return nil
 		}
-		if r.index = live(r.Catalog.Indexes(), r.of.Type, shape); r.index == nil && r.Exec.Await(ctx, 0, changed) != nil {
+		r.index = live(r.Catalog.Indexes(), r.of.Type, shape)
+		if name := globalindex.SettingKey(r.of.Type, shape.Name); r.index == nil && (r.outages.has(name) || r.Exec.Await(ctx, 0, changed) != nil) {
+			r.noteOutage(name, func(ctx context.Context) error { return r.Exec.Await(ctx, 0) })
 			return notReady("the fleet has not begun to build it yet")
 		}
 	}
@@ -235,7 +238,7 @@ func (r *round) rivalsOf(ctx context.Context, t target, n int, entries, proofs [
 		found, err = r.scan(ctx, t, n, shard.Range{Keys: keys})
 		rivals = slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return e.Place.Object == r.of.Object })
 	}
-	if err != nil && ctx.Err() != nil {
+	if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
 		r.noteOutage(name, func(ctx context.Context) error {
 			_, err := r.write(ctx, t, n, shard.Changes{})
 			return err
@@ -298,7 +301,7 @@ func (r *round) judge(ctx context.Context, rivals []globalindex.Entry, open *[]i
 		}
 		asking, cancel := r.Exec.WithTimeout(ctx, wait)
 		found, err := r.probe(asking, x, entriesOf(), false)
-		late := asking.Err() != nil
+		late := asking.Err() != nil || errors.Is(err, context.DeadlineExceeded) // the router may notice first
 		if cancel(); err == nil {
 			decide(found, true)
 			answered = true
@@ -316,11 +319,15 @@ func (r *round) judge(ctx context.Context, rivals []globalindex.Entry, open *[]i
 			return err
 		case ctx.Err() != nil, answered && attempt > 0 && r.Exec.Monotonic() > until:
 			return errPending
+		case err == nil && slices.ContainsFunc(found, finding.isFrozen): // that takes long
+			return errPending
 		}
 		entries := entriesOf()
 		asking, cancel = r.Exec.WithTimeout(ctx, patience)
 		answer, err := r.request(asking, object, 0, probeOf(x, entries, false))
-		if cancel(); err == nil {
+		if cancel(); errors.Is(err, group.ErrNoGroup) && attempt > 0 { // a restore has reserved the key, which takes long too
+			return errPending
+		} else if err == nil {
 			if found, err = readFindings(entries, answer, nil); err == nil {
 				decide(found, false)
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
@@ -17,6 +18,7 @@ type poll struct {
 	specs          []globalindex.Spec // one for each node that has the index
 	lacking        int                // nodes that have the type without it
 	unknown        int                // nodes that have published nothing, or too little
+	opaque         bool               // one of them has done the latter
 }
 
 func pollOf(c *catalog.Machine, typeName, name string) poll {
@@ -25,7 +27,7 @@ func pollOf(c *catalog.Machine, typeName, name string) poll {
 		switch {
 		case n.State == placement.Dead || n.State == placement.Inactive:
 		case n.Build == nil || n.Build.Type(typeName) != nil && n.Build.Type(typeName).Opaque:
-			p.unknown++
+			p.unknown, p.opaque = p.unknown+1, p.opaque || n.Build != nil
 		case n.Build.Type(typeName) != nil:
 			specs := globalindex.Published(n.Build.Type(typeName))
 			if i := slices.IndexFunc(specs, func(s globalindex.Spec) bool { return s.Name == name }); i >= 0 {
@@ -68,9 +70,10 @@ func (p *poll) specOf(x *globalindex.Index) *globalindex.Spec {
 }
 
 // expected reports whether the fleet is going to record an index, as far as the nodes have published their builds.
-func expected(c *catalog.Machine, typeName string, shape globalindex.Shape) bool {
-	p := pollOf(c, typeName, shape.Name)
-	return p.allows(shape)
+// A node of release 5 holds back the cluster version even while it is drained, and a build that is too large never publishes its indexes.
+func (s *Service) expected(c *catalog.Machine, typeName string, shape globalindex.Shape) bool {
+	p, v := pollOf(c, typeName, shape.Name), s.Router.Versions
+	return p.allows(shape) && !p.opaque && (v.FleetHas(feature.GlobalIndexes) || !v.FleetHas(feature.History))
 }
 
 // A name identifies an index.
@@ -113,6 +116,7 @@ func (p *poll) follow(x *globalindex.Index) *globalindex.Index {
 	case x.Dropping:
 	case p.drops(x):
 		return dropping(x, false)
+	case spec != nil && x.Enforced && !spec.Unique: // like a rollback to a build without the index
 	case spec != nil && spec.Shape != x.Shape: // no reader may use a layout of the old form once objects follow the new one
 		return dropping(x, x.Enforced)
 	}

@@ -27,14 +27,11 @@ func (s *Service) Forget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sent := make(map[string]bool) // by type
 	for _, x := range records.All {
 		if x.Dropped {
 			continue
 		}
-		if !sent[x.Type] {
-			sent[x.Type], err = true, s.sendAll(ctx, x.Type, namesOf(c, x.Type, group.Filter{}, math.MaxInt), asVisitor)
-		}
+		err = s.sendAll(ctx, name{x.Type, x.Name}, namesOf(c, x.Type, group.Filter{}, math.MaxInt), asVisitor)
 		if err == nil {
 			err = s.forget(ctx, x)
 		}

@@ -275,7 +275,7 @@ func (k *keeper) visitLoaded(ctx context.Context, c *catalog.Machine, x *globali
 			names = append(names, g.Name)
 		}
 	}
-	if err := k.visit(ctx, x.Type, names); err != nil {
+	if err := k.visit(ctx, name{x.Type, x.Name}, names); err != nil {
 		return x.Seen, err
 	}
 	return seen, nil

@@ -110,7 +110,7 @@ func (k *keeper) build(ctx context.Context, t target) error {
 	if r := c.Rewind(); t.Unique && r.Stage != catalog.RewindOver && cmp.Or(r.Type, t.Type) == t.Type { // it may have reserved its keys only in older layouts
 		err = errors.New("objects are being rewound")
 	} else if len(names) > 0 {
-		if err = k.visit(ctx, t.Type, names); err == nil && t.Repair {
+		if err = k.visit(ctx, name{t.Type, t.Name}, names); err == nil && t.Repair {
 			err = k.repair(ctx, t.Index, names)
 		}
 	} else if k.loaded { // such an object may have got its name after the cursor had passed

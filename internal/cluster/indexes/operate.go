@@ -44,7 +44,7 @@ func (s *Service) withFilled(ctx context.Context, typeName, index string, read f
 		}
 		l := x.At(globalindex.Ready, globalindex.Filled)
 		if l == nil {
-			_, err = whyNotReady(c, x, typeName, x.Shape)
+			_, err = s.whyNotReady(c, x, typeName, x.Shape)
 			return err
 		}
 		if err := read(target{x, l}); !errors.Is(err, errMoved) {
@@ -101,7 +101,7 @@ func (s *Service) Drop(ctx context.Context, typeName, index string) error {
 	ctx, cancel := s.Router.WithTimeout(ctx)
 	defer cancel()
 	err := s.amend(ctx, typeName, index, func(x *globalindex.Index, p *poll) (*globalindex.Index, error) {
-		if p.lacking == 0 && slices.ContainsFunc(p.specs, func(s globalindex.Spec) bool { return !s.Dropped }) {
+		if p.lacking == 0 && slices.ContainsFunc(p.specs, func(s globalindex.Spec) bool { return !s.Dropped && s.Unique == x.Unique }) {
 			return nil, refusal("all nodes declare it, so the fleet would build it again: deploy a build without it, or one that declares it as Dropped")
 		}
 		return dropping(x, false), nil
@@ -129,7 +129,7 @@ func (s *Service) Await(ctx context.Context, typeName, index string) error {
 		if err == nil {
 			v, _ := describe(c, name{typeName, index}, x)
 			if err = notReady("its state is " + v.State); v.State == view.IndexReady {
-				if err = s.eachObjects(ctx, typeName, func(names []string) error { return s.sendAll(ctx, typeName, names, asReader) }); err == nil {
+				if err = s.eachObjects(ctx, typeName, func(names []string) error { return s.sendAll(ctx, name{typeName, index}, names, asReader) }); err == nil {
 					return nil
 				}
 			}

@@ -17,7 +17,7 @@ func (s *Service) page(ctx context.Context, r *globalindex.Read) (result globali
 	defer cancel()
 	err = s.withLayout(ctx, r.Type, r.Shape, func(t target) error {
 		if !t.Unique {
-			if err := s.sendAll(ctx, r.Type, r.Including, asReader); err != nil {
+			if err := s.sendAll(ctx, name{r.Type, r.Shape.Name}, r.Including, asReader); err != nil {
 				return err
 			}
 		}

@@ -48,7 +48,7 @@ func (s *Service) SendEntries(ctx context.Context, of effects.Names, arg []byte)
 		return ctx.Err()
 	}
 	for {
-		if more, err := s.send(ctx, of.Type, of.Group, asEffect); err != nil || !more {
+		if more, err := s.send(ctx, name{of.Type, ""}, of.Group, asEffect); err != nil || !more {
 			return err
 		}
 	}
@@ -64,9 +64,10 @@ func (s *Service) Lags() map[string]time.Duration {
 	return lags
 }
 
-// send passes one batch of an object to the shards, and reports whether the object may have more.
-func (s *Service) send(ctx context.Context, typeName, object string, as sender) (more bool, err error) {
-	answer, err := s.inquire(ctx, typeName, object, globalindex.Inquiry{Fetch: true})
+// send passes one batch of an object to the shards, and reports whether the object may have more for an index, or for any if that has no name.
+func (s *Service) send(ctx context.Context, to name, object string, as sender) (more bool, err error) {
+	typeName := to.typeName
+	answer, err := s.inquire(ctx, typeName, object, globalindex.Inquiry{Fetch: true, For: to.index})
 	if errors.Is(err, errAbsent) {
 		return false, nil
 	}
@@ -98,7 +99,7 @@ func (s *Service) send(ctx context.Context, typeName, object string, as sender) 
 	if more = behind || b.Waits || b.More; !more && (as == asReader || len(b.Done.Queue) == 0 && b.Done.Pass == nil) {
 		return false, failure
 	}
-	b.Done.Visit = as != asEffect && more
+	b.Done.Visit, b.Done.For = as != asEffect && more, to.index
 	return more, errors.Join(failure, s.step(ctx, object, b.Group, &b.Done))
 }
 
@@ -141,11 +142,11 @@ func (s *Service) contest(ctx context.Context, t target, keys [][]byte) error {
 	return nil
 }
 
-// sendAll returns when the indexes have all that some objects had committed before the call.
-func (s *Service) sendAll(ctx context.Context, typeName string, objects []string, as sender) error {
+// sendAll returns when an index has all that some objects had committed before the call.
+func (s *Service) sendAll(ctx context.Context, to name, objects []string, as sender) error {
 	return s.Exec.Each(len(objects), parallelCalls, func(i int) error {
 		for {
-			more, err := s.send(ctx, typeName, objects[i], as)
+			more, err := s.send(ctx, to, objects[i], as)
 			if err != nil {
 				return fmt.Errorf("object %q: %w", objects[i], err)
 			}
@@ -158,18 +159,25 @@ func (s *Service) sendAll(ctx context.Context, typeName string, objects []string
 
 // visit is sendAll for objects that may have been idle for long. It begins with a step, because an object that is loaded for that leaves the memory again
 // as soon as it is done.
-func (s *Service) visit(ctx context.Context, typeName string, objects []string) error {
+func (s *Service) visit(ctx context.Context, to name, objects []string) error {
 	c, records := s.Catalog.Load(), s.Catalog.Indexes()
 	if c == nil || records == nil {
 		return notReady("this node has no copy of the catalog")
 	}
-	return s.Exec.Each(len(objects), parallelCalls, func(i int) error {
-		if g, exists := c.Group(objects[i]); exists && hasRows(g, typeName) {
-			if err := s.step(ctx, g.Name, g.ID, &globalindex.Step{Policy: records.Policy(typeName).Encoded, Visit: true}); err != nil {
+	one := func(to name, object string) error {
+		if g, exists := c.Group(object); exists && hasRows(g, to.typeName) {
+			if err := s.step(ctx, g.Name, g.ID, &globalindex.Step{Policy: records.Policy(to.typeName).Encoded, Visit: true, For: to.index}); err != nil {
 				return fmt.Errorf("object %q: %w", g.Name, err)
 			}
 		}
-		return s.sendAll(ctx, typeName, objects[i:i+1], asVisitor)
+		return s.sendAll(ctx, to, []string{object}, asVisitor)
+	}
+	return s.Exec.Each(len(objects), parallelCalls, func(i int) error {
+		err := one(name{to.typeName, ""}, objects[i]) // so that the object is loaded once for all new indexes
+		if err != nil && ctx.Err() == nil {
+			err = one(to, objects[i]) // another index may have failed
+		}
+		return err
 	})
 }
 
@@ -205,7 +213,7 @@ func (s *Service) catchUp(ctx context.Context, r *globalindex.Read) (next *globa
 	if len(names) == catchUpObjects {
 		next = &globalindex.Place{Object: names[len(names)-1]}
 	}
-	return next, s.sendAll(ctx, r.Type, names, asReader)
+	return next, s.sendAll(ctx, name{r.Type, r.Shape.Name}, names, asReader)
 }
 
 // namesOf returns the first names of a type's objects that a filter selects, with those that linger.

@@ -22,7 +22,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -31,6 +30,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -141,7 +141,7 @@ func (s *Service) readable(ctx context.Context, typeName string, shape globalind
 		case x != nil && x.At(globalindex.Ready) != nil:
 			return x, x.At(globalindex.Ready), nil
 		default:
-			soon, err = whyNotReady(c, x, typeName, shape)
+			soon, err = s.whyNotReady(c, x, typeName, shape)
 		}
 		if !soon || s.Exec.Monotonic() > until || s.Router.Backoff(ctx, min(round, 3), nil) != nil {
 			return nil, nil, err
@@ -150,9 +150,9 @@ func (s *Service) readable(ctx context.Context, typeName string, shape globalind
 }
 
 // whyNotReady explains why an index, which may be nil, has no layout for reads, and reports whether that should pass in a moment.
-func whyNotReady(c *catalog.Machine, x *globalindex.Index, typeName string, shape globalindex.Shape) (soon bool, err error) {
+func (s *Service) whyNotReady(c *catalog.Machine, x *globalindex.Index, typeName string, shape globalindex.Shape) (soon bool, err error) {
 	switch {
-	case x == nil && expected(c, typeName, shape):
+	case x == nil && s.expected(c, typeName, shape):
 		return true, notReady("the fleet has not begun to build it yet")
 	case x == nil:
 		return false, notReady("the fleet does not have it in this form; it is built once the builds of all nodes have it")

@@ -62,7 +62,7 @@ func (s *Service) audit(ctx context.Context, typeName, object string, q globalin
 		if a, err = globalindex.AuditedFormat.Borrow(answer); err != nil || !a.Behind {
 			return a, err
 		}
-		if err := cmp.Or(s.sendAll(ctx, typeName, []string{object}, asVisitor), s.Router.Backoff(ctx, round, nil)); err != nil {
+		if err := cmp.Or(s.sendAll(ctx, name{typeName, q.Shape.Name}, []string{object}, asVisitor), s.Router.Backoff(ctx, round, nil)); err != nil {
 			return a, err
 		}
 	}
@@ -96,8 +96,8 @@ func (s *Service) repair(ctx context.Context, x *globalindex.Index, objects []st
 			return nil
 		})
 		if err == errWrongEntries {
-			if err = s.step(ctx, objects[i], 0, &globalindex.Step{Repair: x.Name}); err == nil {
-				return s.sendAll(ctx, x.Type, objects[i:i+1], asVisitor)
+			if err = s.step(ctx, objects[i], 0, &globalindex.Step{Repair: x.Name, For: x.Name}); err == nil {
+				return s.sendAll(ctx, name{x.Type, x.Name}, objects[i:i+1], asVisitor)
 			}
 		}
 		if err != nil {
@@ -190,7 +190,7 @@ func (v *verifier) entryOf(p *globalindex.Place) [2]string {
 // change of it was waiting: both answers have the place, and the object has forgotten no change between them.
 func (v *verifier) confirmMissing(ctx context.Context, object string, open []globalindex.Place) error {
 	for round := 0; len(open) > 0 && round < auditRounds; round++ {
-		if err := v.sendAll(ctx, v.Type, []string{object}, asVisitor); err != nil {
+		if err := v.sendAll(ctx, name{v.Type, v.Name}, []string{object}, asVisitor); err != nil {
 			return err
 		}
 		before, err := v.audit(ctx, v.Type, object, globalindex.Audit{Shape: v.Shape, Places: open})

@@ -28,15 +28,15 @@ var sampleTexts = [...]string{
 func Fingerprint[R any](former map[string]string, keysOf func(R) tables.KeySet) []byte {
 	oldNames := make(map[string]string)
 	for path, today := range former {
-		old, now := lastName(path), lastName(today)
-		if known, has := oldNames[now]; today != "" && old != now && (!has || old < known) {
-			oldNames[now] = old
+		old := lastName(path)
+		if known, has := oldNames["."+today]; today != "" && old != lastName(today) && (!has || old < known) {
+			oldNames["."+today] = old
 		}
 	}
 	sum := sha256.New()
 	for n := range samples {
 		var row R
-		sampler{oldNames, n}.fill(reflect.ValueOf(&row).Elem(), "", 0)
+		sampler{oldNames: oldNames, number: n}.fill(reflect.ValueOf(&row).Elem(), "", 0)
 		func() {
 			defer func() {
 				if recover() != nil { // a function may rely on what the commands have checked
@@ -53,8 +53,9 @@ func lastName(path string) string { return path[strings.LastIndexByte(path, '.')
 
 // A sampler makes up one row. Each value depends only on the path of its field, so other fields can come and go.
 type sampler struct {
-	oldNames map[string]string
+	oldNames map[string]string // by today's path
 	number   int
+	today    string // the path of the field that is being filled, with a dot before each name
 }
 
 func (s sampler) fill(v reflect.Value, path string, depth int) {
@@ -68,7 +69,7 @@ func (s sampler) fill(v reflect.Value, path string, depth int) {
 		}
 	case kind == reflect.String:
 		if text := sampleTexts[n%len(sampleTexts)]; text != "" {
-			v.SetString(fmt.Sprintf("%s%s", text, strings.Repeat(" ", n%2)))
+			v.SetString(text + strings.Repeat(" ", n%2))
 		}
 	case kind == reflect.Bool:
 		v.SetBool(n%2 == 0)
@@ -109,11 +110,13 @@ func (s sampler) fillParts(v reflect.Value, path string, depth, n int) {
 			if name == "" {
 				name = f.Name
 			}
-			if old, renamed := s.oldNames[name]; renamed {
+			inner := s
+			inner.today += "." + name
+			if old, renamed := s.oldNames[inner.today]; renamed {
 				name = old
 			}
 			if f.IsExported() && name != "-" {
-				s.fill(v.Field(f.Index[0]), path+"."+name, depth)
+				inner.fill(v.Field(f.Index[0]), path+"."+name, depth)
 			}
 		}
 	}

@@ -13,6 +13,9 @@ type Inquiry struct {
 	Fetch bool   `msgpack:"f,omitempty"` // only in a query; answered with a Batch
 	Audit *Audit `msgpack:"a,omitempty"` // only in a query
 	Step  *Step  `msgpack:"s,omitempty"` // only in a request
+
+	// For goes with Fetch. It names the one index whose pass the batch may advance, so that an index that cannot be built does not stop the others. Empty means all.
+	For string `msgpack:"i,omitempty"`
 }
 
 // A Probe asks which of some entries have rows.
@@ -69,8 +72,9 @@ type Step struct {
 	Queue  []byte `msgpack:"q"` // the key of the last change that was sent
 	Pass   *Pass  `msgpack:"s,omitempty"`
 	// Visit says that the sender goes on until the object has sent everything, so the object's own effect can wait.
-	Visit bool `msgpack:"v,omitempty"`
+	Visit  bool   `msgpack:"v,omitempty"`
 	Repair string `msgpack:"r,omitempty"` // a unique index for which the object makes its own entries anew
+	For    string `msgpack:"i,omitempty"` // as in Inquiry
 }
 
 // A Pass moves the scan of an index's rows forward, if that is still where it was.

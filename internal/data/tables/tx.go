@@ -45,6 +45,7 @@ type Change struct {
 	Table         string
 	Key, Old, New []byte
 	Rewinds       bool // an old row is put back, which should not fail
+	Dropped       bool // the whole table is gone. This cannot fail, and has no key
 }
 
 // A Leader is what changes need.

@@ -101,6 +101,9 @@ func (s *Schema) mayDrop(name string, from rows.Reader, members Members) bool {
 
 // dropTable removes a table or stream with all that belongs to it.
 func (tx *Tx) dropTable(name string) {
+	if o := tx.leader.Observer; o != nil {
+		_ = o.Changed(Change{Table: name, Dropped: true})
+	}
 	for _, space := range tx.rows.Spaces() {
 		if space == name || strings.HasPrefix(space, indexSpace(name, "")) {
 			tx.drop(space)

@@ -142,7 +142,7 @@ func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi
 
 // acceptTrial checks the calls of a transaction function as if the client had made each by itself.
 func (n *Node) acceptTrial(q *callstream.Request, t typedef.Trial, rights httpapi.Rights) *callstream.Failure {
-	if t.Conflict != "" {
+	if t.Conflict != "" && t.Conflict != globalindex.Reserved { // the latter stands for a key that a lookup has missed
 		if err := rights.AllowName(t.Conflict); err != nil { // it would show in fleetctl top
 			return forbidden(err)
 		}

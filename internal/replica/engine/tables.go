@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
@@ -58,7 +59,7 @@ func (m *member) asLeader(s *rsm.State, rules uint8) trial.Leader {
 	}
 	if x := m.host.config.Indexes; x != nil {
 		l.Indexes = x.Policy(m.spec.Type, m.spec.Group)
-		l.IndexesUnknown = l.Indexes == nil
+		l.IndexesUnknown = l.Indexes == nil && (m.host.Versions.FleetHas(feature.GlobalIndexes) || !m.host.Versions.FleetHas(feature.History))
 	}
 	return l
 }

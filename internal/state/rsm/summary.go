@@ -11,7 +11,7 @@ import (
 // Summary is what the engine must know of the ledger between two entries.
 type Summary struct {
 	Holder    protocol.ID // the transaction that has locked the object, or zero
-	ReadsWait bool        // another group decides about the holder
+	ReadsWait bool        // the holder may have taken effect already
 	Errands   bool        // the leader has something to send, see package coordinator
 	Urgent    bool        // among that is more than decisions and a participant's lock, which are mostly taken care of
 	Dormant   bool        // see package lifecycle
@@ -33,7 +33,7 @@ func (s *State) Summary() Summary {
 	}
 	sum := Summary{Holder: l.Holder(), Dormant: l.Dormant(), Life: l.Life(), Frozen: l.Frozen()}
 	coordinates, unreported := transaction.Coordinates(l), s.Unreported() != 0
-	sum.ReadsWait = l.Locked() && !coordinates && !sum.Holder.IsHold()
+	sum.ReadsWait = l.Locked() && !sum.Holder.IsHold() && (!coordinates || transaction.LooksUp(l))
 	sum.Errands = (l.HasErrands() || unreported) && s.Sealed == 0
 	sum.Urgent = coordinates || sum.Holder.IsHold() || l.Count(ledger.RecordPair)+l.Count(ledger.RecordClosing) > 0 || unreported
 	sum.Policy = crc32.ChecksumIEEE(l.Get(ledger.IndexesKey))

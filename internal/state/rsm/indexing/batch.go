@@ -15,8 +15,8 @@ type batcher struct {
 	policy *globalindex.Policy
 }
 
-// fetch returns the oldest changes in the queue, and a step of one pass.
-func (v *view) fetch() (globalindex.Batch, error) {
+// fetch returns the oldest changes in the queue, and a step of one pass. If only is not empty, the passes of other indexes stay where they are.
+func (v *view) fetch(only string) (globalindex.Batch, error) {
 	b := batcher{view: v, Batch: globalindex.Batch{Group: v.Group}, policy: followed(v.State, nil)}
 	if b.policy == nil {
 		return b.Batch, nil // its version is older than any
@@ -28,7 +28,7 @@ func (v *view) fetch() (globalindex.Batch, error) {
 	var failure error
 	for _, x := range b.policy.Indexes {
 		switch p, encoded := v.pass(x.Name); {
-		case encoded == nil:
+		case encoded == nil || only != "" && x.Name != only:
 		case p.Builds:
 			b.Waits = true
 		case b.Done.Pass != nil:

@@ -2,6 +2,7 @@ package indexing
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -16,6 +17,10 @@ var maxQueueBytes int64 = 64 << 20
 
 // Changed implements tables.Observer. The table is empty for the state.
 func (s *Stage) Changed(c tables.Change) error {
+	if c.Dropped {
+		s.dropTable(c.Table)
+		return nil
+	}
 	if s.Draft.State.Ledger.IsCopy(s.Draft.State.Name) || bytes.Equal(c.Old, c.New) {
 		return nil
 	}
@@ -37,6 +42,16 @@ func (s *Stage) Changed(c tables.Change) error {
 		}
 	}
 	return nil
+}
+
+// dropTable forgets the rows of a table that a deploy has dropped. Its indexes may stay for longer, and sweeps remove their entries.
+func (s *Stage) dropTable(table string) {
+	for i := 0; s.policy != nil && i < len(s.policy.Indexes); i++ {
+		if x := &s.policy.Indexes[i]; x.Table == table {
+			s.drop(entrySpace(x.Name))
+			s.setPass(x.Name, nil)
+		}
+	}
 }
 
 // keysOf returns the keys of a row that may be absent.
@@ -61,7 +76,10 @@ func (s *Stage) reindex(x *globalindex.Kept, c *tables.Change) error {
 		return err
 	}
 	old, unreadable := keysOf(d, c.Old)
-	if err != nil || unreadable != nil { // such a row can still be deleted or replaced
+	if unreadable != nil && x.Unique { // such a row can still be deleted or replaced
+		old = s.view().keysOfRow(x.Name, c.Key)
+	}
+	if err != nil {
 		s.startOver(x)
 	}
 	if slices.EqualFunc(old, now, bytes.Equal) {
@@ -96,17 +114,20 @@ func (s *Stage) checkKeys(x globalindex.Shape, row []byte, keys tables.KeySet) e
 
 // checkKeys returns an error if the keys of a row are past a limit.
 func checkKeys(x globalindex.Shape, object string, row []byte, keys tables.KeySet) error {
-	err := keys.Check(row)
+	var err error
 	for i := 0; err == nil && i < len(keys); i++ {
 		err = (&globalindex.Place{Key: keys[i], Object: object, Row: row}).Check()
 	}
-	if err != nil {
+	if err = cmp.Or(err, keys.Check(row)); err != nil {
 		return fmt.Errorf("global index %q: %w", x.Name, err)
 	}
 	return nil
 }
 
 func (s *Stage) remove(x *globalindex.Kept, key []byte, c *tables.Change) error {
+	if place := (globalindex.Place{Key: key, Object: s.Draft.State.Name, Row: c.Key}); place.Check() != nil { // the row is older than the index, and has no entry
+		return nil
+	}
 	if x.Unique {
 		p, _ := s.view().pass(x.Name)
 		if s.Draft.Journal().Set(entrySpace(x.Name), slices.Concat(key, c.Key), nil) == nil && !p.Builds {

@@ -65,12 +65,13 @@ func (s *Stage) advance(to *globalindex.Pass) bool {
 
 var errNothingToBuild = errors.New("the object has all its own entries")
 
-// build makes the object's own entries for some more rows, in the first unique index that lacks any and can go on.
-func (s *Stage) build() error {
+// build makes the object's own entries for some more rows, in the first unique index that lacks any and can go on. If only is not empty, it looks at
+// no other index.
+func (s *Stage) build(only string) error {
 	failure := errNothingToBuild
 	for i := 0; s.policy != nil && i < len(s.policy.Indexes); i++ {
 		x := &s.policy.Indexes[i]
-		if p, _ := s.view().pass(x.Name); p.Builds {
+		if p, _ := s.view().pass(x.Name); p.Builds && (only == "" || x.Name == only) {
 			if failure = s.buildStep(x, p); failure == nil {
 				return nil
 			}

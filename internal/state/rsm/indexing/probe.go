@@ -28,7 +28,7 @@ func Answer(s *trial.State, inquiry []byte) ([]byte, error) {
 	case err != nil || !q.Fetch:
 		return nil, protocol.ErrBadRequest
 	}
-	batch, err := committed(s).fetch()
+	batch, err := committed(s).fetch(q.For)
 	if err != nil {
 		return nil, err
 	}

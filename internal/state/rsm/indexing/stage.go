@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
@@ -28,6 +28,7 @@ type Stage struct {
 	policy    *globalindex.Policy // that the object follows, nil if it has none of its own
 	fleet     *globalindex.Policy // that this node knows, nil if its catalog is behind
 	declared  []*globalindex.Declared
+	adopted   bool // it has begun to follow another policy in this entry
 	postponed bool // the object must follow a newer policy once its lock is released
 }
 
@@ -134,7 +135,7 @@ func (s *Stage) adopt(next *globalindex.Policy) {
 	d, old := s.Draft, s.policy
 	w := d.Ledger()
 	w.Set(ledger.IndexesKey, append(binary.BigEndian.AppendUint64(nil, uint64(d.State.Group)), next.Encoded...))
-	s.policy, d.Indexer = next, s
+	s.policy, s.adopted, d.Indexer = next, true, s
 	if old == nil { // its rows may come from any time
 		s.drop(queueSpace)
 		s.drop(passSpace)
@@ -155,7 +156,7 @@ func (s *Stage) adopt(next *globalindex.Policy) {
 			s.beginPass(x, x.Unique && (p.Builds || !sameShape(was, &x)))
 		}
 	}
-	for !d.State.InFleet && s.build() == nil { // nobody else would ask for the steps
+	for !d.State.InFleet && s.build("") == nil { // nobody else would ask for the steps
 	}
 }
 
@@ -227,14 +228,14 @@ func (s *Stage) step(step *globalindex.Step) (a protocol.Answer, err error) {
 	if p := step.Pass; p != nil && s.advance(p) {
 		moved = true
 	}
-	failure := s.build()
+	failure := s.build(step.For)
 	if failure != nil && !errors.Is(failure, errNothingToBuild) {
 		a.Body = []byte(failure.Error())
 	}
 	switch {
 	case !hasWork(d.Journal()):
 		d.CancelEffect(globalindex.Reserved, "")
-	case (moved || failure == nil || len(step.Policy) > 0 && step.Visit) && (d.Argument(globalindex.Reserved, "") != nil || d.State.Effects.HasRoom()):
+	case (moved || failure == nil || s.adopted && step.Visit) && (d.Argument(globalindex.Reserved, "") != nil || d.State.Effects.HasRoom()):
 		s.renewEffect(step.Visit)
 	default:
 		s.startEffect()

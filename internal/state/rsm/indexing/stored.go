@@ -11,17 +11,18 @@
 package indexing
 
 import (
-	"time"
 	"bytes"
 	"encoding/binary"
 	"iter"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -152,6 +153,16 @@ func (v *view) rowsWith(index string, key []byte) (found [][]byte) {
 		}
 	}
 	return found
+}
+
+// keysOfRow returns the keys that a row has in a unique index. It reads all entries, so it is only for a row whose keys cannot be computed.
+func (v *view) keysOfRow(index string, row []byte) (keys tables.KeySet) {
+	for entry, value := range v.rows.Scan(entrySpace(index), rows.Range{}) {
+		if key := keyIn(entry, value); bytes.Equal(entry[len(key):], row) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 func entryValue(key []byte) []byte { return binfmt.AppendNumbers(nil, uint64(len(key))) }

@@ -32,7 +32,7 @@ type Object struct {
 	// Incomplete is why a derivation could not read the old rows, or nil. The history is then wrong, and no snapshot may have it.
 	Incomplete error
 
-	evaluated   bool // this build has computed the next entry, so the drift stays
+	evaluated     bool   // this build has computed the next entry, so the drift stays
 	ItemsWaitedIn uint64 // the index of the last entry in which they waited for timers, or 0. See schedule.Stage
 }
 

@@ -1,12 +1,14 @@
 package transaction
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/attempt"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
@@ -85,4 +87,10 @@ func takesOver(it *protocol.Item, holder protocol.ID) bool {
 	}
 	_, r, _ := protocol.ReadItem(it.Body)
 	return r.TakesOver(holder)
+}
+
+// LooksUp reports whether the lock of a coordinator may have lookups in global indexes. A transaction whose lookup has found nothing takes effect when that is
+// confirmed, which is before its decision. So nobody may read its coordinator meanwhile, above all no transaction that confirms a lookup of its own.
+func LooksUp(l *ledger.Ledger) bool {
+	return bytes.Contains(l.EncodedLock(), []byte(globalindex.Reserved))
 }
