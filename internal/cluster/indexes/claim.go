@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// claimTime is how long an object waits for one round of claims. Its other writes wait as long.
-	claimTime = 2 * time.Second
+	// claimTime is how long an object waits for one round of claims. Its other writes wait as long. It must end well before the router
+	// gives up on a command's attempt, or the caller would learn only that the outcome is unknown.
+	claimTime = 1500 * time.Millisecond
 	// maxRounds limits the evaluations of the same commands. A command that looks for a free key needs one for each key that is taken.
 	maxRounds = 200
 	// lockTime is how long the query of an owner may wait before a request asks too. The query waits for locks, also for those of the claimant's transaction.
