@@ -92,11 +92,17 @@ func (c caller) callersChange() *change {
 	return ch
 }
 
-func (c caller) anyCommand() *call {
+// wanderingChange is callersChange, and may make another key in each run.
+func (c caller) wanderingChange() *change {
 	ch := c.callersChange()
 	if w := ch.edits[0].row; w.ID != 0 && w.Made != 0 {
 		ch.edits[0].wanders = c.chance(15)
 	}
+	return ch
+}
+
+func (c caller) anyCommand() *call {
+	ch := c.wanderingChange()
 	ch.ends = !c.direct && len(ch.followUps) == 0 && c.chance(5)
 	return &call{changes: []*change{ch}}
 }
@@ -117,7 +123,7 @@ func (c caller) anyFunction(p *program) *call {
 			f.script = append(f.script, instruction{lookup: c.anyLookup(p), guards: c.chance(50), pause: pause})
 		}
 		if len(f.script) == 0 || c.chance(70) {
-			ch := c.callersChange()
+			ch := c.wanderingChange()
 			f.changes, f.script = append(f.changes, ch), append(f.script, instruction{change: ch, pause: pick(c.Rand, 0, 0, 20*time.Millisecond)})
 		}
 	}
