@@ -18,6 +18,7 @@ import (
 
 // indexBench is one run of the command.
 type indexBench struct {
+	prepared []*shop
 	options
 	shopCalls
 	duration, sustained time.Duration
@@ -162,11 +163,11 @@ func (b *indexBench) withClient(ctx context.Context, f func(admin string) error)
 
 // prepare creates the objects of a type, imports their rows, and then deploys the type's index.
 func (b *indexBench) prepare(ctx context.Context, s *shop) error {
+	b.prepared = append(b.prepared, s)
 	var imported, built float64 // seconds
 	err := b.connected(ctx, func(admin string) error {
 		file := filepath.Join(b.nodes.dir, "rows.csv")
-		opened := forEach(int(b.objects), func(i int) error { return onlyError(s.open.Call(ctx, b.remote, b.object(s, int64(i)))) })
-		err := errors.Join(opened, b.writeCSV(file, s))
+		err := errors.Join(b.openAll(ctx, s), b.writeCSV(file, s))
 		if err == nil {
 			fleetctl := sqlBench{fleetctl: b.fleetctl, addr: admin, dir: b.nodes.dir}
 			imported, err = medianTime(1, func() error { return fleetctl.control(ctx, "import", s.TypeName()+"_customers", file, "-y") })
@@ -182,7 +183,17 @@ func (b *indexBench) prepare(ctx context.Context, s *shop) error {
 	}
 	b.nodes.say("%s: indexed in %.1f s", s.TypeName(), built)
 	b.ratio("build_"+s.TypeName(), "build-"+s.TypeName(), float64(b.rows)/built, float64(b.rows)/imported, "imported")
-	return nil
+	return b.withClient(ctx, func(string) (err error) { // idle objects stay on disk after a restart, without a leader
+		for _, s := range b.prepared {
+			err = errors.Join(err, b.openAll(ctx, s))
+		}
+		return err
+	})
+}
+
+// openAll creates or loads all objects of a type.
+func (b *indexBench) openAll(ctx context.Context, s *shop) error {
+	return forEach(int(b.objects), func(i int) error { return onlyError(s.open.Call(ctx, b.remote, b.object(s, int64(i)))) })
 }
 
 // deploy restarts one node after another with the index of a type. It returns the seconds from the start of the last one until the index is ready.

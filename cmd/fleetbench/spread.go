@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -151,7 +150,8 @@ func (c *child) Spread(processes int, each *[]int) error {
 				*each = append(*each, leaders[name])
 			}
 			if now.After(limit) && !known {
-				return errors.New("some groups have no leader after half a minute")
+				g := groups[slices.IndexFunc(groups, func(g view.Group) bool { return g.Leader == "" })]
+				return fmt.Errorf("group %q has no leader after half a minute", g.Name)
 			}
 			return nil
 		}

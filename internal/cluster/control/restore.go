@@ -71,10 +71,11 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	}
 	if look := ctl.keyCheck(c, head, o); look != nil {
 		staged, err := backup.Stage(ctx, ctl.Exec, chain, o.Partial, o.Selection, look)
-		defer staged.Close()
 		if err != nil {
+			staged.Close()
 			return none, fmt.Errorf("nothing was restored: %w", err)
 		}
+		defer staged.Close()
 		restore = func(add backup.Target) (view.Restored, error) { return staged.Restore(ctx, add) }
 	}
 	if err := ctl.clearLingering(ctx, c, head, o); err != nil {

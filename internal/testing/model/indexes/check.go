@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
@@ -33,7 +33,7 @@ func (r *runner) tally(began int64, kind string, err error) {
 		r.Counts[kind+"s"]++
 	case !r.ready && errors.Is(err, group.ErrStateMismatch):
 		r.Allow(duringDeploy)
-	case !group.IsTemporary(err) && !errors.Is(err, fleet.ErrClosed) && group.OutcomeOf(err) != group.Unknown:
+	case !group.IsTemporary(err) && !errors.Is(err, rpc.ErrClosed) && group.OutcomeOf(err) != group.Unknown:
 		r.fail("a call fails with an error that is not temporary", "%s: %v", kind, err)
 	case !r.ready:
 		r.Allow(duringDeploy)
