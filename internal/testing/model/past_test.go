@@ -26,7 +26,7 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		}
 	}
 	for _, c := range []pastCase{
-		{"", 6}, {"", 49}, {"", 55}, {past.Segments, 4}, {past.Segments, 6}, {past.Large, 4}, {past.Backups, 8}, {past.Outages, 1},
+		{"", 2}, {"", 6}, {"", 49}, {"", 55}, {past.Segments, 4}, {past.Segments, 6}, {past.Large, 4}, {past.Backups, 8}, {past.Outages, 1},
 		{past.Canaries, 55}, {past.Canaries, 61}, {past.Rollbacks, 53}, {past.Rollbacks, 54}, {past.Births, 1}, {past.Windows, 1},
 	} {
 		try(c)
