@@ -117,7 +117,7 @@ func (s *State) newEvaluator(l trial.Leader, now int64, items []protocol.Item, a
 	e.indexes = indexing.Stage{Draft: d, Backup: &e.backups}
 	e.timeline = timeline.Stage{Draft: d, Backup: &e.backups}
 	e.tables = upkeep.Stage{Draft: d, Backup: &e.backups}
-	e.timers = schedule.Stage{Draft: d, Unreadable: &s.unreadable, Resumes: &s.timersResume}
+	e.timers = schedule.Stage{Draft: d, Unreadable: &s.unreadable}
 	e.pending = schedule.Server{Timers: &s.Timers, Effects: &s.Effects, Draft: d}
 	e.stages = [...]stage.Stage{&e.transactions, &e.backups, &e.indexes, &e.timeline, &e.tables, &e.timers}
 	return e

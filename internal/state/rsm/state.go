@@ -47,8 +47,6 @@ type State struct {
 	notes      *leaderNotes // nil until one of its parts is needed
 	unreadable schedule.Unreadable
 	running    command
-
-	timersResume int64 // see schedule.Stage
 }
 
 // leaderNotes is what a leader remembers of transactions beside the replicated state.

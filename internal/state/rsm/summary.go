@@ -55,8 +55,8 @@ func (s *State) NextDue() int64 {
 		return s.UpkeepDue()
 	}
 	next := s.Timers.Next()
-	if next != 0 {
-		next = max(next, s.timersResume)
+	if next != 0 && s.Object != nil {
+		next = max(next, s.Object.TimersResume)
 	}
 	return Earliest(next, s.UpkeepDue())
 }

@@ -75,5 +75,5 @@ var indexMutants = []Mutant{
 	foundInIndexes("timer-loses-its-place", timerStage,
 		"case globalindex.IsUnavailable(run.Err):", "case globalindex.IsUnavailable(nil):", "layouts"),
 	foundInIndexes("refused-key-starves-a-timer", timerStage,
-		"o.ItemsWaitedIn == d.State.Index &&", "o.ItemsWaitedIn >= d.State.Index &&", "rewinds"),
+		"if d.Leader.Verdicts == nil {", "if true {", "rewinds"),
 }

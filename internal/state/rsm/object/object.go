@@ -32,8 +32,11 @@ type Object struct {
 	// Incomplete is why a derivation could not read the old rows, or nil. The history is then wrong, and no snapshot may have it.
 	Incomplete error
 
-	evaluated     bool   // this build has computed the next entry, so the drift stays
-	ItemsWaitedIn uint64 // the index of the last entry in which they waited for timers, or 0. See schedule.Stage
+	evaluated   bool // this build has computed the next entry, so the drift stays
+	ItemsWaited bool // for timers in the last evaluation, see schedule.Stage
+	ItemsFirst  bool // what ItemsWaited was when the present entry was first evaluated
+	// TimersResume is the time before which this leader fires no timer, because the first one has found a global index unavailable. It is not replicated.
+	TimersResume int64
 }
 
 // Drift returns how the stored object differs from the type in this build, as far as commands and queries have found. It is nil if it does not.

@@ -31,8 +31,6 @@ type Stage struct {
 	stage.Idle
 	Draft      *trial.Draft
 	Unreadable *Unreadable
-	// Resumes is the time before which this leader fires no timer, because the first one has found a global index unavailable. It is not replicated.
-	Resumes *int64
 
 	itemsWait bool
 }
@@ -41,8 +39,13 @@ type Stage struct {
 func (s *Stage) Begin(items []protocol.Item) {
 	d := s.Draft
 	d.BeginCommands()
-	if o := d.State.Object; o != nil && o.ItemsWaitedIn != 0 && o.ItemsWaitedIn == d.State.Index && len(items) > 0 {
-		return
+	if o := d.State.Object; o != nil {
+		if d.Leader.Verdicts == nil { // else the same entry is evaluated again, as after a key was refused
+			o.ItemsFirst = o.ItemsWaited
+		}
+		if o.ItemsFirst && len(items) > 0 {
+			return
+		}
 	}
 	s.fireTimers()
 	if s.itemsWait = d.Crowded() && len(items) > 0; s.itemsWait {
@@ -50,21 +53,17 @@ func (s *Stage) Begin(items []protocol.Item) {
 	}
 }
 
-// Finish implements stage.Stage. What it notes must not affect another evaluation of the same entry, as after a key was refused.
+// Finish implements stage.Stage.
 func (s *Stage) Finish() error {
-	switch o, index := s.Draft.State.Object, s.Draft.State.Index; {
-	case o == nil:
-	case s.itemsWait:
-		o.ItemsWaitedIn = index + 1
-	case o.ItemsWaitedIn > index:
-		o.ItemsWaitedIn = 0
+	if o := s.Draft.State.Object; o != nil {
+		o.ItemsWaited = s.itemsWait
 	}
 	return nil
 }
 
 func (s *Stage) fireTimers() {
 	d := s.Draft
-	if d.State.Ledger.Locked() || d.TimersWait || d.Now < *s.Resumes {
+	if o := d.State.Object; d.State.Ledger.Locked() || d.TimersWait || o != nil && d.Now < o.TimersResume {
 		return
 	}
 	for t := range d.State.Timers.Firing(d.Now) {
@@ -83,7 +82,7 @@ func (s *Stage) fireTimers() {
 		case d.Unfit: // all timers wait
 			return
 		case globalindex.IsUnavailable(run.Err): // likewise, or it would lose its place because of what other objects do
-			*s.Resumes = d.Now + min(max((d.Now-t.At)/2, int64(leastIndexPause)), int64(mostIndexPause))
+			d.State.Object.TimersResume = d.Now + min(max((d.Now-t.At)/2, int64(leastIndexPause)), int64(mostIndexPause))
 			return
 		default:
 			s.retry(t, next, run.Err)
