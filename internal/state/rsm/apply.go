@@ -44,6 +44,9 @@ type Consumer interface{ Release(*Output) }
 // Pass moves over an entry that has no batch.
 func (s *State) Pass(index uint64) {
 	s.Object.FollowKeyChecks() // each leader begins with such an entry
+	if s.Object != nil {
+		s.Object.ItemsWaited = false
+	}
 	s.reach(index)
 }
 
