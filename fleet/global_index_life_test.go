@@ -445,3 +445,23 @@ func TestGlobalIndexesFollowMigrationsAndIdleObjects(t *testing.T) {
 		r.has("c", 3, "bob")
 	})
 }
+
+// The fleet's own questions must not keep an object alive, but a caller that reads its rows does.
+func TestOnlyReadsOfRowsAreAUseOfAnIndexedObject(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs().indexed()
+		c.OnDemand(group.OnDemand{RemoveAfter: 20 * time.Second})
+		r := startClubs(t, c, make([]fleet.Config, 3)...)
+		r.has("idle", 1, "ann")
+		r.has("read", 2, "bob")
+		for range 10 {
+			time.Sleep(3 * time.Second)
+			r.must(c.byAge.CatchUp(r.ctx, r.via))
+			_, err := r.node.VerifyIndex(r.ctx, "club", "email")
+			r.must(err)
+			r.owns("bob", "read")
+		}
+		r.owns("ann", "")
+	})
+}

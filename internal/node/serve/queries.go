@@ -97,7 +97,7 @@ func (q *routedQueries) ask(ctx context.Context, g ident.GroupID, ticket cancell
 		q.server.Calls.Try(g, query, j.caller.Left, timing.TraceOf(ctx), done)
 		return
 	}
-	q.server.Calls.Grant(g, func(grant engine.ReadGrant, err error) {
+	q.server.Calls.GrantFor(g, query, func(grant engine.ReadGrant, err error) {
 		if err != nil {
 			j.reply(answer(nil, err))
 			return

@@ -37,7 +37,7 @@ type evaluation struct {
 	at       int64                // see lap
 	now      int64                // of the entry
 	rules    uint8
-	verdicts *globalindex.Verdicts // nil until a claim was refused, see claims.go
+	verdicts *globalindex.Verdicts // nil until it has made a claim, see claims.go
 	locks    bool                  // one of its items may lock the object
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
@@ -57,6 +58,15 @@ func (k readKind) startsOwnRound() bool {
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query. Under a lease, it usually does so
 // before it returns.
 func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
+
+// GrantFor is Grant for a query that is known. If the fleet asks it for its own upkeep, it does not count as a use of the group.
+func (h *Calls) GrantFor(g ident.GroupID, query []byte, done func(ReadGrant, error)) {
+	kind := readQuery
+	if globalindex.IsUpkeep(query) {
+		kind = readForScan
+	}
+	h.grant(g, kind, done)
+}
 
 // GrantToFollower is Grant for a query that a follower answers. All followers get a heartbeat with the commit index, unless the leader
 // has a lease and has just sent them that index.

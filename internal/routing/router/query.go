@@ -149,7 +149,7 @@ func (r *Router) queryOnce(ctx context.Context, route cache.Route, query []byte,
 func (r *Router) queryHere(ctx context.Context, g ident.GroupID, query []byte, deadline time.Time) ([]byte, error) {
 	var grant engine.ReadGrant
 	w := r.takeWaiter()
-	r.Calls.Grant(g, func(got engine.ReadGrant, err error) {
+	r.Calls.GrantFor(g, query, func(got engine.ReadGrant, err error) {
 		grant = got
 		w.done(nil, err)
 	})
@@ -175,6 +175,17 @@ func (r *Router) queryHere(ctx context.Context, g ident.GroupID, query []byte, d
 		return result, err
 	}
 	return nil, cmp.Or(ctx.Err(), engine.ErrLeaseOver)
+}
+
+// Follows reports whether this node has a loaded member of a group that it has called before, and that member knows its leader. A Local query then
+// usually gets a recent state at once.
+func (r *Router) Follows(name string) bool {
+	route, known := r.Table.Get(name)
+	if !known {
+		return false
+	}
+	info, here := r.Directory.Info(route.Group)
+	return here && info.Leader != 0 && !info.Unloaded && info.Failed == nil
 }
 
 // readIndex asks the leader for a read index. A member that has applied the log up to it can answer a linearizable
