@@ -86,7 +86,7 @@ func newIndexesCommand() *cobra.Command {
 	b.Profiles.flags(f)
 	f.Int64Var(&b.rows, "rows", 1_000_000, "rows of each type")
 	f.Int64Var(&b.objects, "objects", 1000, "objects of each type")
-	f.Int64Var(&b.memory.ProcessMB, "memory", 1024, "MiB for each process; 0 is no limit")
+	f.Int64Var(&b.memory.ProcessMB, "memory", 4096, "MiB for each process, which should hold all rows; 0 is no limit")
 	f.DurationVar(&b.duration, "duration", 2*time.Second, "measured time of one round of a load")
 	f.IntVar(&b.rounds, "rounds", 3, "rounds of each load")
 	f.DurationVar(&b.sustained, "sustain", time.Minute, "measured time of the load sustain, which shows whether the lag grows")
@@ -131,7 +131,7 @@ func (b *indexBench) run(ctx context.Context, progress io.Writer) (err error) {
 	}
 	return b.connected(ctx, func(string) error {
 		for _, m := range chosen {
-			if err := m.run(b, ctx); err != nil {
+			if err := errors.Join(b.warm(ctx, m), m.run(b, ctx)); err != nil {
 				return fmt.Errorf("%s: %w", m.name, err)
 			}
 		}
@@ -189,6 +189,19 @@ func (b *indexBench) prepare(ctx context.Context, s *shop) error {
 		}
 		return err
 	})
+}
+
+// warm loads all replicas of the objects that a measurement needs. They were unloaded while others were measured, and their loads would outweigh its calls.
+func (b *indexBench) warm(ctx context.Context, m indexMeasurement) (err error) {
+	for _, s := range b.prepared {
+		if strings.Contains(m.types, s.TypeName()) && m.name != "build" {
+			for range 2 { // a follower stays on disk for a group's first commands
+				err = errors.Join(err, b.openAll(ctx, s))
+			}
+			err = errors.Join(err, onlyError(b.round(ctx, b.updates(s), b.clients)))
+		}
+	}
+	return err
 }
 
 // openAll creates or loads all objects of a type.

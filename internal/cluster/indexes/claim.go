@@ -10,12 +10,13 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 )
 
 const (
 	// claimTime is how long an object waits for one round of claims. Its other writes wait as long. It must end well before the router
 	// gives up on a command's attempt, or the caller would learn only that the outcome is unknown.
-	claimTime = 1500 * time.Millisecond
+	claimTime = router.AttemptTimeout * 3 / 4
 	// maxRounds limits the evaluations of the same commands. A command that looks for a free key needs one for each key that is taken.
 	maxRounds = 200
 	// lockTime is how long the query of an owner may wait before a request asks too. The query waits for locks, also for those of the claimant's transaction.

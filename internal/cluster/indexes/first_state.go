@@ -74,9 +74,22 @@ func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule contr
 			if err := s.refuseConflicts(ctx, shifts, func(string) bool { return false }); err != nil {
 				return err
 			}
+		} else if rule == control.ReserveIfPossible {
+			s.awaitHints(ctx, shifts)
 		}
 	}
 	return err
+}
+
+// followerLag is how long the members of a shard that follow its leader may need to apply a change.
+const followerLag = 500 * time.Millisecond
+
+// awaitHints delays a recovery that brings back a key of another row. Until a member of the shard has applied the reservation, a lookup on its node would
+// take its hint for the only entry, and return that row instead of failing.
+func (s *Service) awaitHints(ctx context.Context, of globalindex.Shifts) {
+	if found, err := s.Conflicts(ctx, of, nil); len(found) > 0 || err != nil {
+		s.Exec.Sleep(ctx, followerLag)
+	}
 }
 
 // shiftsOf returns the keys of a first state in the fleet's unique indexes. Unless it is strict, it leaves out those that this build cannot compute.

@@ -14,6 +14,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
+// AttemptTimeout is for work that must end within the first attempt of a call.
+const AttemptTimeout = attemptTimeout
+
 // attemptTimeout limits the first attempt of a call. The node may be frozen or cut off, and another one may lead by
 // now, so the call then makes another attempt. The timeout doubles with each attempt that got no answer, up to 32 s, so
 // that a slow fleet does not get more and more requests.

@@ -26,7 +26,7 @@ var indexMutants = []Mutant{
 	foundInIndexes("proof-ignores-locks", indexLocks,
 		"return locked || v.Ledger.Frozen()", "return locked && false || v.Ledger.Frozen()", "calls"),
 	foundInIndexes("late-proof-removes-a-newer-entry", indexShard,
-		"if !found || !proof.Disproves(&e) {", "if !found {", "calls"),
+		"if !found || !proof.Disproves(&r.Entry) {", "if !found {", "calls"),
 	foundInIndexes("claim-keeps-the-older-stamp", indexShard,
 		"e = old.Merged(e);", "e = old;", "calls"),
 	foundInIndexes("verdict-serves-later-items", "internal/replica/engine/claims.go",

@@ -29,16 +29,14 @@ type Contest struct {
 // Type is the type of shards.
 var Type = group.DefineObject(globalindex.ShardType, func() *State { return new(State) }).MaxTableBytes(64 << 30).Errors(ErrReplaced)
 
-var (
-	entries  = group.Table(Type, "entries", func(e globalindex.Entry) globalindex.Place { return e.Place })
-	contests = group.Table(Type, "contests", func(c Contest) []byte { return c.Key })
-)
+var contests = group.Table(Type, "contests", func(c Contest) []byte { return c.Key })
 
 // The operations. Each argument has the globalindex.Layout.Below of the shard.
 var (
 	Write    = group.CommandWithMeta(Type, "write", write)
 	Prune    = group.CommandWithMeta(Type, "prune", write).FreesSpace()
 	Scan     = group.QueryWithMeta(Type, "scan", scan)
+	Hint     = group.QueryWithMeta(Type, "hint", hint)
 	Describe = group.QueryWithMeta(Type, "describe", describe)
 )
 
@@ -64,7 +62,7 @@ type Rival struct {
 // A writer is one command.
 type writer struct {
 	state    *State
-	entries  group.Rows[globalindex.Place, globalindex.Entry]
+	entries  table
 	contests group.Rows[[]byte, Contest]
 	index    uint64
 	claims   int // so far
@@ -75,8 +73,8 @@ func write(meta group.Meta, s *State, c Changes) (rivals []Rival, err error) {
 	if meta.Group >= c.Below {
 		return nil, ErrReplaced
 	}
-	w := &writer{state: s, entries: entries.In(meta), contests: contests.In(meta), index: meta.Index}
-	add := w.put
+	w := &writer{state: s, entries: table{entries.In(meta)}, contests: contests.In(meta), index: meta.Index}
+	add := w.add
 	if c.Unique {
 		add = w.force
 	}
@@ -98,62 +96,89 @@ func sizeOf(e globalindex.Entry) int64 {
 }
 
 func (w *writer) remove(proof globalindex.Entry) error {
-	e, found, err := w.entries.Get(proof.Place)
-	if !found || !proof.Disproves(&e) {
+	r, found, err := w.entries.at(proof.Place)
+	if !found || !proof.Disproves(&r.Entry) {
 		return err
 	}
-	w.state.Bytes -= sizeOf(e)
-	_, err = w.entries.Delete(proof.Place)
+	w.state.Bytes -= sizeOf(r.Entry)
+	_, err = w.entries.Delete(r.place())
 	return err
 }
 
-func (w *writer) put(e globalindex.Entry) error {
+// add stores an entry of an index that is not unique.
+func (w *writer) add(e globalindex.Entry) error {
 	old, found, err := w.entries.Get(e.Place)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case found:
+		return w.renew(old, e)
 	}
-	if !found {
-		w.state.Bytes += sizeOf(e)
-	} else if e = old.Merged(e); e.Stamp == old.Stamp && e.Reserved == old.Reserved {
-		return nil
-	}
-	return w.entries.Put(e)
+	return w.insert(row{Entry: e})
 }
 
-// others returns the entries of other objects for the key of one.
-func (w *writer) others(e globalindex.Entry) (found []globalindex.Entry, err error) {
-	for other, err := range w.entries.Match(e.Place, 1).All() {
-		if err != nil {
-			return nil, err
-		}
-		if other.Place.Object != e.Place.Object {
-			found = append(found, other)
+func (w *writer) insert(r row) error {
+	w.state.Bytes += sizeOf(r.Entry)
+	return w.entries.Put(r)
+}
+
+// renew merges an entry into the row of its place.
+func (w *writer) renew(r row, e globalindex.Entry) error {
+	old := r.Entry
+	if e = old.Merged(e); e.Stamp == old.Stamp && e.Reserved == old.Reserved {
+		return nil
+	}
+	return w.entries.Put(row{e, r.Sole})
+}
+
+// addAmong stores an entry of a unique index, whose key has some rows already.
+func (w *writer) addAmong(all []row, e globalindex.Entry) error {
+	for _, r := range all {
+		if r.Entry.Place.Compare(&e.Place) == 0 {
+			return w.renew(r, e)
 		}
 	}
-	return found, nil
+	if len(all) > 0 && all[0].Sole {
+		_, err := w.entries.Delete(all[0].place())
+		if err = errors.Join(err, w.entries.Put(row{Entry: all[0].Entry})); err != nil {
+			return err
+		}
+	}
+	return w.insert(row{e, len(all) == 0})
+}
+
+// others returns the entries of other objects among some rows.
+func others(all []row, object string) (found []globalindex.Entry) {
+	for _, r := range all {
+		if r.Entry.Place.Object != object {
+			found = append(found, r.Entry)
+		}
+	}
+	return found
 }
 
 func (w *writer) claim(e globalindex.Entry) error {
-	others, err := w.others(e)
-	for _, other := range others {
+	all, err := w.entries.withKey(e.Place.Key)
+	rivals := others(all, e.Place.Object)
+	for _, other := range rivals {
 		other.Place.Key = nil
 		w.rivals = append(w.rivals, Rival{w.claims, other})
 	}
-	if w.claims++; len(others) > 0 || err != nil {
+	if w.claims++; len(rivals) > 0 || err != nil {
 		return err
 	}
-	return w.put(e)
+	return w.addAmong(all, e)
 }
 
 func (w *writer) force(e globalindex.Entry) error {
-	others, err := w.others(e)
-	if len(others) > 0 {
+	all, err := w.entries.withKey(e.Place.Key)
+	if len(others(all, e.Place.Object)) > 0 {
 		err = w.contest(e.Place.Key)
 	}
 	if err != nil {
 		return err
 	}
-	return w.put(e)
+	return w.addAmong(all, e)
 }
 
 func (w *writer) contest(key []byte) error { return w.contests.Put(Contest{key, w.index}) }
@@ -188,26 +213,28 @@ func scan(meta group.Meta, _ *State, r Range) (found Entries, err error) {
 	if meta.Group >= r.Below {
 		return found, ErrReplaced
 	}
+	t := table{entries.In(meta)}
 	for _, key := range r.Keys {
-		for e, err := range entries.In(meta).Match(globalindex.Place{Key: key}, 1).All() {
-			if err != nil {
-				return found, err
-			}
-			found.Entries = append(found.Entries, e)
+		all, err := t.withKey(key)
+		if err != nil {
+			return found, err
+		}
+		for _, one := range all {
+			found.Entries = append(found.Entries, one.Entry)
 		}
 	}
 	for _, place := range r.Places {
-		if e, has, err := entries.In(meta).Get(place); err != nil {
+		if one, has, err := t.at(place); err != nil {
 			return found, err
 		} else if has {
-			found.Entries = append(found.Entries, e)
+			found.Entries = append(found.Entries, one.Entry)
 		}
 	}
 	if r.Span == nil {
 		return found, nil
 	}
 	passed, last := 0, globalindex.Place{}
-	for e, err := range within(entries.In(meta).Range, r.Span).All() {
+	for e, err := range t.within(r.Span) {
 		if err != nil {
 			return found, err
 		}
@@ -224,19 +251,19 @@ func scan(meta group.Meta, _ *State, r Range) (found Entries, err error) {
 	return found, nil
 }
 
-func within(r group.Range[globalindex.Place, globalindex.Entry], s *globalindex.Span) group.Range[globalindex.Place, globalindex.Entry] {
-	if r = r.From(globalindex.Place{Key: s.Low}); s.Bounded {
-		r = r.Before(globalindex.Place{Key: s.High})
+// A Key asks for a hint.
+type Key struct {
+	Below ident.GroupID `msgpack:"b"`
+	Key   []byte        `msgpack:"k"`
+}
+
+// hint returns the object of a key's only entry, or "". It may be asked of any member, since the object has to confirm it.
+func hint(meta group.Meta, _ *State, k Key) (object string, err error) {
+	if meta.Group >= k.Below {
+		return "", ErrReplaced
 	}
-	switch {
-	case s.Reverse && s.After != nil:
-		return r.Before(*s.After).Reverse()
-	case s.Reverse:
-		return r.Reverse()
-	case s.After != nil:
-		return r.After(*s.After)
-	}
-	return r
+	r, _, err := table{entries.In(meta)}.sole(k.Key)
+	return r.Entry.Place.Object, err
 }
 
 // A Question asks for a Description.
