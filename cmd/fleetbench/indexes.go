@@ -131,7 +131,11 @@ func (b *indexBench) run(ctx context.Context, progress io.Writer) (err error) {
 	}
 	return b.connected(ctx, func(string) error {
 		for _, m := range chosen {
-			if err := errors.Join(b.warm(ctx, m), m.run(b, ctx)); err != nil {
+			err := b.warm(ctx, m)
+			if err == nil {
+				err = m.run(b, ctx)
+			}
+			if err != nil {
 				return fmt.Errorf("%s: %w", m.name, err)
 			}
 		}

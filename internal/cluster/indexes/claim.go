@@ -176,7 +176,7 @@ func (r *round) awaitRecord(ctx context.Context) error {
 		}
 		r.index = live(r.Catalog.Indexes(), r.of.Type, shape)
 		if name := globalindex.SettingKey(r.of.Type, shape.Name); r.index == nil && (r.outages.has(name) || r.Exec.Await(ctx, 0, changed) != nil) {
-			r.noteOutage(name, func(ctx context.Context) error { return r.Exec.Await(ctx, 0) })
+			r.outages.note(r.Exec, name, func(ctx context.Context) error { return r.Exec.Await(ctx, 0) })
 			return notReady("the fleet has not begun to build it yet")
 		}
 	}
@@ -241,7 +241,7 @@ func (r *round) rivalsOf(ctx context.Context, t target, n int, entries, proofs [
 		rivals = slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return e.Place.Object == r.of.Object })
 	}
 	if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
-		r.noteOutage(name, func(ctx context.Context) error {
+		r.outages.note(r.Exec, name, func(ctx context.Context) error {
 			_, err := r.write(ctx, t, n, shard.Changes{})
 			return err
 		})
@@ -312,7 +312,7 @@ func (r *round) judge(ctx context.Context, rivals []globalindex.Entry, open *[]i
 		case len(*open) == 0:
 			return nil
 		case err != nil && ctx.Err() != nil && !answered:
-			r.noteOutage(object, func(ctx context.Context) error {
+			r.outages.note(r.Exec, object, func(ctx context.Context) error {
 				_, err := r.inquire(ctx, x.Type, object, probeOf(x, rivals[:1], false))
 				return err
 			})

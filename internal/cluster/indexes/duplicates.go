@@ -39,7 +39,7 @@ func (s *Service) duplicates(ctx context.Context, t target, limit int) (found []
 func (s *Service) decideContests(ctx context.Context, t target, n int, contests []shard.Contest) (found []Duplicate, open int, err error) {
 	hits, settled := make([][]globalindex.Hit, len(contests)), make([]bool, len(contests))
 	err = s.Exec.Each(len(contests), parallelCalls, func(i int) (err error) {
-		hits[i], settled[i], err = s.rowsWith(ctx, t, contests[i].Key, func(string) bool { return true })
+		hits[i], settled[i], err = s.rowsWith(ctx, t, contests[i].Key, func(string) bool { return true }, false)
 		if err == nil && !settled[i] {
 			err = s.settleClaims(ctx, t, n, contests[i].Key)
 		}

@@ -61,7 +61,7 @@ func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule contr
 	}
 	all, err := s.shiftsOf(g.Name, g.Type, g.ID, keys, rule == control.RefuseDuplicates)
 	for _, shifts := range all {
-		ctx := ctx
+		whole, ctx := ctx, ctx
 		if rule == control.ReserveIfPossible {
 			limited, cancel := s.Exec.WithTimeout(ctx, claimTime+time.Duration(len(shifts.All))*time.Millisecond)
 			defer cancel()
@@ -74,22 +74,20 @@ func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule contr
 			if err := s.refuseConflicts(ctx, shifts, func(string) bool { return false }); err != nil {
 				return err
 			}
-		} else if rule == control.ReserveIfPossible {
-			s.awaitHints(ctx, shifts)
+		} else if rule == control.ReserveIfPossible && s.mayConflict(ctx, shifts) {
+			s.Exec.Sleep(whole, followerLag)
 		}
 	}
 	return err
 }
 
-// followerLag is how long the members of a shard that follow its leader may need to apply a change.
+// followerLag delays a recovery that brings back the key of another row. Until a member of the shard has applied the reservation, a lookup on its node takes
+// its hint for the only entry, and returns that row instead of failing.
 const followerLag = 500 * time.Millisecond
 
-// awaitHints delays a recovery that brings back a key of another row. Until a member of the shard has applied the reservation, a lookup on its node would
-// take its hint for the only entry, and return that row instead of failing.
-func (s *Service) awaitHints(ctx context.Context, of globalindex.Shifts) {
-	if found, err := s.Conflicts(ctx, of, nil); len(found) > 0 || err != nil {
-		s.Exec.Sleep(ctx, followerLag)
-	}
+func (s *Service) mayConflict(ctx context.Context, of globalindex.Shifts) bool {
+	found, err := s.Conflicts(ctx, of, nil)
+	return len(found) > 0 || err != nil
 }
 
 // shiftsOf returns the keys of a first state in the fleet's unique indexes. Unless it is strict, it leaves out those that this build cannot compute.

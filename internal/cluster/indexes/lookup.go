@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
@@ -14,20 +15,14 @@ import (
 //
 // It is linearizable although it reads twice. When the shard answers, no object without an entry has the key. If an object that has one no longer has the row
 // when it answers, then nobody had the key just after it lost it, because another object needs its proof first.
-//
-// A row that was found needs no such argument, because its object has just confirmed it, and no other object can have the key meanwhile. So a lookup first
-// takes a hint from this node's own member of the shard, however old that is, which saves the way to the shard's leader and its quorum.
 func (s *Service) lookUp(ctx context.Context, r *globalindex.Read) (hits []globalindex.Hit, err error) {
 	counts := func(object string) bool {
 		return strings.HasPrefix(object, r.Prefix) && !slices.Contains(r.Skip, object)
 	}
 	err = s.withLayout(ctx, r.Type, r.Shape, func(t target) (err error) {
-		if object := s.hint(ctx, t, r.Key); object != "" && counts(object) {
-			if hits, err = s.rowsIn(ctx, t, object, r.Key); len(hits) > 0 || err != nil {
-				return err
-			}
+		if hits = s.followHint(ctx, t, r.Key, counts); len(hits) == 0 {
+			hits, _, err = s.rowsWith(ctx, t, r.Key, counts, true)
 		}
-		hits, _, err = s.rowsWith(ctx, t, r.Key, counts)
 		return err
 	})
 	if err == nil && len(hits) > 1 {
@@ -36,22 +31,39 @@ func (s *Service) lookUp(ctx context.Context, r *globalindex.Read) (hits []globa
 	return hits, err
 }
 
-// hint returns the only object that has an entry for a key in this node's member of its shard. It returns "" if there is no such object or member.
-func (s *Service) hint(ctx context.Context, t target, key []byte) (object string) {
-	if name := t.shardName(t.shardOf(&globalindex.Place{Key: key})); s.Router.Follows(name) {
-		object, _ = shard.Hint.Call(ctx, routed{s.Router}, name, shard.Key{Below: t.layout.Below, Key: key}, group.Local()) // after an error, the shard's leader is asked
-	}
-	return object
-}
+// hintTime limits how long a hint can delay a lookup, if the member that gives it is stuck or its object is down.
+const hintTime = 500 * time.Millisecond
 
-// rowsIn returns the rows with a key in one object.
-func (s *Service) rowsIn(ctx context.Context, t target, object string, key []byte) ([]globalindex.Hit, error) {
-	place := globalindex.Place{Key: key, Object: object}
-	found, err := s.probe(ctx, t.Index, []globalindex.Entry{{Place: place}}, true)
-	if err != nil {
-		return nil, err
+// followHint looks for a key in the object that this node's own member of the shard names. That saves a round trip to the shard's leader and its quorum.
+// The member may be behind, but a row is right if its object has just confirmed it. Finding none says nothing.
+func (s *Service) followHint(ctx context.Context, t target, key []byte, counts func(object string) bool) []globalindex.Hit {
+	name := t.shardName(t.shardOf(&globalindex.Place{Key: key}))
+	if !s.Router.Follows(name) || s.stuckShards.has(name) {
+		return nil
 	}
-	return found[0].appendHits(nil, place), nil
+	limited, cancel := s.Exec.WithTimeout(ctx, hintTime)
+	defer cancel()
+	ask := func(ctx context.Context) (string, error) {
+		return shard.Hint.Call(ctx, routed{s.Router}, name, shard.Key{Below: t.layout.Below, Key: key}, group.Local())
+	}
+	object, err := ask(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		s.stuckShards.note(s.Exec, name, func(ctx context.Context) error {
+			_, err := ask(ctx)
+			return err
+		})
+	}
+	if object == "" || !counts(object) {
+		return nil
+	}
+	place := globalindex.Place{Key: key, Object: object}
+	entries := []globalindex.Entry{{Place: place}}
+	answer, err := s.inquire(limited, t.Type, object, probeOf(t.Index, entries, true))
+	found, err := readFindings(entries, answer, err)
+	if err != nil {
+		return nil
+	}
+	return found[0].appendHits(nil, place)
 }
 
 // appendHits appends the rows of a finding for an entry of a unique index.
@@ -63,8 +75,8 @@ func (f *finding) appendHits(hits []globalindex.Hit, place globalindex.Place) []
 	return hits
 }
 
-// rowsWith returns the rows with a key in the objects that count. settled is false if an object without one may still get it.
-func (s *Service) rowsWith(ctx context.Context, t target, key []byte, counts func(object string) bool) (hits []globalindex.Hit, settled bool, err error) {
+// rowsWith returns the rows with a key in the objects that count, with their values if those are wanted. settled is false if an object without one may still get it.
+func (s *Service) rowsWith(ctx context.Context, t target, key []byte, counts func(object string) bool, values bool) (hits []globalindex.Hit, settled bool, err error) {
 	if place := (globalindex.Place{Key: key}); place.Check() != nil {
 		return nil, true, nil
 	}
@@ -73,7 +85,7 @@ func (s *Service) rowsWith(ctx context.Context, t target, key []byte, counts fun
 	if err != nil || len(entries) == 0 {
 		return nil, true, err
 	}
-	findings, err := s.probeAll(ctx, t.Index, entries, true)
+	findings, err := s.probeAll(ctx, t.Index, entries, values)
 	if err != nil {
 		return nil, false, err
 	}

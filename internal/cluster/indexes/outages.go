@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 )
 
 // The other writes of an object wait while it claims keys. So once a shard or an owner has not answered, claims that need it fail at once, until a call in the
@@ -30,9 +32,8 @@ func (o *outages) has(name string) bool {
 	return o.names[name]
 }
 
-// noteOutage begins an outage, which ends when a call has returned.
-func (s *Service) noteOutage(name string, call func(context.Context) error) {
-	o := &s.outages
+// note begins an outage, which ends when a call has returned.
+func (o *outages) note(x *scheduler.Scope, name string, call func(context.Context) error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.names[name] || len(o.names) == maxOutages {
@@ -42,8 +43,8 @@ func (s *Service) noteOutage(name string, call func(context.Context) error) {
 		o.names = make(map[string]bool)
 	}
 	o.names[name] = true
-	s.Exec.Background(func(ctx context.Context) {
-		ctx, cancel := s.Exec.WithTimeout(ctx, outageTime)
+	x.Background(func(ctx context.Context) {
+		ctx, cancel := x.WithTimeout(ctx, outageTime)
 		defer cancel()
 		_ = call(ctx)
 		o.mu.Lock()

@@ -42,9 +42,10 @@ type Service struct {
 	Claims  ClaimCounts
 	Parts   // set before any member runs
 
-	outages  outages
-	litter   litter
-	troubles sync.Map // of the keepers that run here, by name
+	outages     outages
+	stuckShards outages // whose members on this node have given no hint in time
+	litter      litter
+	troubles    sync.Map // of the keepers that run here, by name
 }
 
 // Parts are the parts of a node that are built after its host.

@@ -79,7 +79,7 @@ func parseKey(d *globalindex.Declared, text string) ([]byte, error) {
 
 func (s *Service) firstWith(ctx context.Context, t target, key []byte, q *Search) (hits []globalindex.Hit, more bool, err error) {
 	if t.Unique {
-		hits, _, err = s.rowsWith(ctx, t, key, func(object string) bool { return strings.HasPrefix(object, q.Prefix) })
+		hits, _, err = s.rowsWith(ctx, t, key, func(object string) bool { return strings.HasPrefix(object, q.Prefix) }, true)
 		return hits[:min(len(hits), q.limit())], len(hits) > q.limit(), err
 	}
 	read := &globalindex.Read{Verb: globalindex.Page, Type: t.Type, Shape: t.Shape, Prefix: q.Prefix, Span: globalindex.SpanOf(rows.Range{}.Prefix(key), q.limit())}

@@ -220,7 +220,7 @@ func (v *verifier) confirmMissing(ctx context.Context, object string, open []glo
 func (v *verifier) confirmDuplicate(ctx context.Context, object string, key []byte) error {
 	var rows []globalindex.Place
 	for look := range 2 {
-		hits, _, err := v.rowsWith(ctx, v.target, key, func(string) bool { return true })
+		hits, _, err := v.rowsWith(ctx, v.target, key, func(string) bool { return true }, false)
 		if err != nil {
 			return err
 		}

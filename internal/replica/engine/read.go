@@ -59,7 +59,7 @@ func (k readKind) startsOwnRound() bool {
 // before it returns.
 func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
 
-// GrantFor is Grant for a query that is known. If the fleet asks it for its own upkeep, it does not count as a use of the group.
+// GrantFor is Grant for a query that is known. If the fleet asks it for its own upkeep, it does not postpone the end of an unused group.
 func (h *Calls) GrantFor(g ident.GroupID, query []byte, done func(ReadGrant, error)) {
 	kind := readQuery
 	if globalindex.IsUpkeep(query) {

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"errors"
 	"iter"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -50,6 +51,24 @@ func (t table) withKey(key []byte) (all []row, err error) {
 		all = append(all, r)
 	}
 	return all, nil
+}
+
+// demote stores the sole row of a key as one of several.
+func (t table) demote(r row) error {
+	_, err := t.Delete(r.place())
+	return errors.Join(err, t.Put(row{Entry: r.Entry}))
+}
+
+// promoteLast makes the row of a key its sole one, if no other is left.
+func (t table) promoteLast(key []byte) error {
+	left, err := t.Match(globalindex.Place{Key: key}, 1).Page("", 2)
+	if err != nil || len(left.Rows) != 1 || left.Next != "" {
+		return err
+	}
+	if last := left.Rows[0]; t.Put(row{last.Entry, true}) == nil { // it only speeds up lookups, so a full disk must not fail the removal
+		_, err = t.Delete(last.place())
+	}
+	return err
 }
 
 // within yields the entries of a span in its order.

@@ -65,6 +65,7 @@ type writer struct {
 	entries  table
 	contests group.Rows[[]byte, Contest]
 	index    uint64
+	unique   bool
 	claims   int // so far
 	rivals   []Rival
 }
@@ -73,7 +74,7 @@ func write(meta group.Meta, s *State, c Changes) (rivals []Rival, err error) {
 	if meta.Group >= c.Below {
 		return nil, ErrReplaced
 	}
-	w := &writer{state: s, entries: table{entries.In(meta)}, contests: contests.In(meta), index: meta.Index}
+	w := &writer{state: s, entries: table{entries.In(meta)}, contests: contests.In(meta), index: meta.Index, unique: c.Unique}
 	add := w.add
 	if c.Unique {
 		add = w.force
@@ -101,8 +102,10 @@ func (w *writer) remove(proof globalindex.Entry) error {
 		return err
 	}
 	w.state.Bytes -= sizeOf(r.Entry)
-	_, err = w.entries.Delete(r.place())
-	return err
+	if _, err = w.entries.Delete(r.place()); err != nil || r.Sole || !w.unique {
+		return err
+	}
+	return w.entries.promoteLast(proof.Place.Key)
 }
 
 // add stores an entry of an index that is not unique.
@@ -131,7 +134,7 @@ func (w *writer) renew(r row, e globalindex.Entry) error {
 	return w.entries.Put(row{e, r.Sole})
 }
 
-// addAmong stores an entry of a unique index, whose key has some rows already.
+// addAmong stores an entry of a unique index. all has the rows of its key.
 func (w *writer) addAmong(all []row, e globalindex.Entry) error {
 	for _, r := range all {
 		if r.Entry.Place.Compare(&e.Place) == 0 {
@@ -139,8 +142,7 @@ func (w *writer) addAmong(all []row, e globalindex.Entry) error {
 		}
 	}
 	if len(all) > 0 && all[0].Sole {
-		_, err := w.entries.Delete(all[0].place())
-		if err = errors.Join(err, w.entries.Put(row{Entry: all[0].Entry})); err != nil {
+		if err := w.entries.demote(all[0]); err != nil {
 			return err
 		}
 	}

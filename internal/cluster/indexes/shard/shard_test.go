@@ -18,7 +18,6 @@ func TestAUniqueShardIsASortedSetOfEntries(t *testing.T) {
 		return globalindex.Place{Key: []byte{byte(1 + random.IntN(3))}, Object: string(rune('a' + random.IntN(3)))}
 	}
 	var set []globalindex.Place
-	hints := 0
 	for range 500 {
 		e, changes := globalindex.Entry{Place: anyPlace()}, Changes{Below: math.MaxInt64, Unique: true}
 		set = slices.DeleteFunc(set, func(p globalindex.Place) bool { return p.Compare(&e.Place) == 0 })
@@ -41,13 +40,8 @@ func TestAUniqueShardIsASortedSetOfEntries(t *testing.T) {
 
 		withKey := slices.DeleteFunc(slices.Clone(set), func(p globalindex.Place) bool { return p.Key[0] != e.Place.Key[0] })
 		object, err := Hint.Call(ctx, f, "s", Key{math.MaxInt64, e.Place.Key})
-		if err != nil || object != "" && (len(withKey) != 1 || withKey[0].Object != object) {
+		if err != nil || (object != "") != (len(withKey) == 1) || object != "" && withKey[0].Object != object {
 			t.Fatalf("the hint for %+v is %q, %v", withKey, object, err)
-		} else if object != "" {
-			hints++
 		}
-	}
-	if hints == 0 {
-		t.Error("no key has had a hint")
 	}
 }
