@@ -34,6 +34,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -108,6 +109,8 @@ type HostConfig struct {
 	Indexes Indexes
 	// CarriedHistory is trial.Leader.CarriedBytes. Only tests set it.
 	CarriedHistory int
+	// IndexLimits is likewise only for tests.
+	IndexLimits program.IndexLimits
 	// SaveOnClose is how long Close may take snapshots, see save_applied.go. 0 or less: it takes none.
 	SaveOnClose time.Duration
 	// Deaths knows which groups have killed earlier processes, and learns what runs in this one. It may be nil.
@@ -211,7 +214,7 @@ func NewHost(c HostConfig) (*Host, error) {
 		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
 		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.Effects, Caller: c.Caller, Watched: quota.New(watch.MaxBytes),
-		Rules: c.Rules, FleetRules: h.Versions.fleetRules, SavesAtClose: h.loader.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor, Propose: h.Calls.proposeItem,
+		IndexLimits: c.IndexLimits, Rules: c.Rules, FleetRules: h.Versions.fleetRules, SavesAtClose: h.loader.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor, Propose: h.Calls.proposeItem,
 	}
 	if c.Indexes != nil {
 		h.appliers.SendEntries = c.Indexes.SendEntries

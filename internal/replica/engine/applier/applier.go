@@ -42,6 +42,7 @@ import (
 type Node struct {
 	// SendEntries runs the effect of global indexes, whatever the build. It may be nil.
 	SendEntries func(ctx context.Context, of effects.Names, arg []byte) error
+	IndexLimits program.IndexLimits
 
 	Exec    scheduler.Exec
 	Manual  bool                        // no goroutines are started
@@ -156,7 +157,7 @@ func (a *Applier) Begin(c group.Config, at consensus.SnapshotMeta) {
 
 // identity returns whose state the member has.
 func (a *Applier) identity() program.Identity {
-	return program.Identity{Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Loaded: a.spec.Loaded, Type: a.typ, Guard: &a.guard, Clock: a.node.Clock, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil}
+	return program.Identity{Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Loaded: a.spec.Loaded, Type: a.typ, Guard: &a.guard, Clock: a.node.Clock, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil, IndexLimits: a.node.IndexLimits}
 }
 
 // Ended returns the reason why the member applies nothing more.

@@ -60,7 +60,7 @@ func (v *view) auditOwn(d *globalindex.Declared, from []byte) (a globalindex.Aud
 	for entry, value := range v.rows.Scan(entrySpace(d.Name), rows.Range{Low: from}) {
 		key := keyIn(entry, value)
 		if !bytes.Equal(key, last) {
-			if count >= stepEntries || size >= stepBytes {
+			if count >= v.stepEntries() || size >= stepBytes {
 				a.Next = key
 				break
 			}

@@ -63,7 +63,7 @@ func (b *batcher) addQueue() {
 	var changes []change
 	size := 0
 	for key, value := range b.rows.Scan(queueSpace, rows.Range{}) {
-		if b.More = len(changes) == stepEntries || size > stepBytes; b.More {
+		if b.More = len(changes) == b.stepEntries() || size > stepBytes; b.More {
 			break
 		}
 		c, _ := changeFormat.Decode(value)
@@ -120,7 +120,7 @@ func (b *batcher) ownEntries(x globalindex.Shape, from []byte) (places []globali
 	for entry, value := range b.rows.Scan(entrySpace(x.Name), rows.Range{Low: from}) {
 		key, n := keyIn(entry, value), len(places)
 		switch repeats := n > 0 && bytes.Equal(key, places[n-1].Key); {
-		case !repeats && (n >= stepEntries || size > stepBytes):
+		case !repeats && (n >= b.stepEntries() || size > stepBytes):
 			return places, key
 		case !repeats || n == 1 || !bytes.Equal(key, places[n-2].Key):
 			places, size = append(places, globalindex.Place{Key: key, Object: b.Name}), size+len(key)

@@ -13,7 +13,7 @@ import (
 )
 
 // maxQueueBytes limits the changes that wait. Beyond it the object forgets them, and later sends all its entries again.
-var maxQueueBytes int64 = 64 << 20
+const maxQueueBytes = 64 << 20
 
 // Changed implements tables.Observer. The table is empty for the state.
 func (s *Stage) Changed(c tables.Change) error {
@@ -180,7 +180,7 @@ func (s *Stage) enqueue(x *globalindex.Kept, c change) {
 		return
 	}
 	d, v := s.Draft, s.view()
-	if d.Journal().Size(queueSpace).Bytes > maxQueueBytes {
+	if d.Journal().Size(queueSpace).Bytes > cmp.Or(v.IndexLimits.QueueBytes, maxQueueBytes) {
 		s.drop(queueSpace)
 		for _, other := range s.policy.Indexes {
 			p, _ := v.pass(other.Name)

@@ -2,6 +2,7 @@ package indexing
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,7 +12,9 @@ import (
 )
 
 // One step of a pass reads about so much.
-const stepEntries, stepBytes = 4000, 2 << 20
+const maxStepEntries, stepBytes = 4000, 2 << 20
+
+func (v *view) stepEntries() int { return cmp.Or(v.IndexLimits.StepEntries, maxStepEntries) }
 
 // beginPass has all rows of an index scanned. With builds, the object also makes its own entries anew.
 func (s *Stage) beginPass(x globalindex.Kept, builds bool) {
@@ -108,7 +111,7 @@ func (v *view) placesFrom(x globalindex.Shape, from []byte) (places []globalinde
 		if d == nil {
 			return nil, nil, fmt.Errorf("global index %q: the build of the object's leader lacks it, or computes other keys: finish the deploy: %w", x.Name, tables.ErrMismatch)
 		}
-		if max(count, len(places)) >= stepEntries || read >= stepBytes {
+		if max(count, len(places)) >= v.stepEntries() || read >= stepBytes {
 			return places, key, nil
 		}
 		keys, err := d.KeysOf(row)

@@ -18,6 +18,14 @@ type Identity struct {
 	Loaded     bool         // the group began with the state of another one, or with one that its creator gave it
 	// InFleet says that a catalog and a courier look after the group if it lingers. It is the same on all members.
 	InFleet bool
+	// IndexLimits is zero except in tests.
+	IndexLimits IndexLimits
+}
+
+// IndexLimits replace the limits of package indexing, so that a few rows reach them. A field that is 0 replaces nothing.
+type IndexLimits struct {
+	StepEntries int
+	QueueBytes  int64
 }
 
 // A Guard is told before each command runs, so that it can name one that never returns.
