@@ -6,17 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/admin/dataedit"
-	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
+	"github.com/raftfleet/raftfleet/internal/testing/model/editing"
 )
 
 // This file has the edits and imports of operators: their cases, their specification, and how they are sent.
@@ -277,69 +275,35 @@ func (r *runner) countEdit(c *Call, outcome Outcome) {
 	}
 }
 
-// cellsOf returns the columns of a value and its cells. Those of other fields than the given ones are absent, unless none are given.
-func cellsOf[T any](v T, given ...string) (columns []relation.Column, cells []byte) {
-	c, err := codec.New(reflect.TypeFor[T](), true)
-	if err != nil {
-		panic(err)
-	}
-	encoded, _ := c.AppendWhole(nil, &v, nil) // the model's values can be encoded
-	columns = c.Columns(reflect.TypeFor[T]())
-	for _, column := range columns {
-		if given != nil && !slices.Contains(given, column.Field) {
-			cells = relation.Absent.Append(cells)
-		} else {
-			cells, _, _ = codec.NewProjector([]relation.Column{column}, c, reflect.TypeFor[T]()).Append(cells, encoded)
-		}
-	}
-	return columns, cells
-}
-
-// listening is a caller that keeps the error of its command, of which a problem has only the text.
-type listening struct {
-	group.Caller
-	err error
-}
-
-func (l *listening) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) (result []byte, err error) {
-	result, l.err = l.Caller.Command(ctx, name, command, opts...)
-	return result, l.err
-}
-
 // edit sends an edit as a node does. It has the columns of the old build, which the new one knows too.
 func (a *App) edit(ctx context.Context, p Port, c *Call) (views []string, err error) {
 	n, s := c.Parts[0].Name, c.Parts[0].Script
 	table := relation.Table{Type: typeName(n.kind()), Kind: relation.States}
 	change := relation.Change{Object: n.String(), Rows: max(1, len(s.Edit.Rows))}
-	if table.Columns, change.Cells = cellsOf(oldState{Log: editedLog(s)}, "Log"); s.Edit.Rows != nil {
+	if table.Columns, change.Cells = editing.CellsOf(oldState{Log: editedLog(s)}, "Log"); s.Edit.Rows != nil {
 		table.Kind, table.Source, change.Cells = relation.Rows, "rows", nil
 	}
 	for _, r := range s.Edit.Rows {
-		columns, cells := cellsOf(r)
+		columns, cells := editing.CellsOf(r)
 		if s.Edit.Mode == relation.Update {
-			_, cells = cellsOf(r, "Key", "Tag", "Script")
+			_, cells = editing.CellsOf(r, "Key", "Tag", "Script")
 		}
 		table.Columns, change.Cells = columns, append(change.Cells, cells...)
 	}
 	if s.Edit.Expect != nil {
-		_, cells := cellsOf(*s.Edit.Expect)
+		_, cells := editing.CellsOf(*s.Edit.Expect)
 		change.Version = relation.Version(cells)
 	}
-	node := &listening{Caller: cmp.Or(p.node, p.Caller)}
-	editor := dataedit.Editor{Caller: node, Type: a.builds[1][n.kind()], Each: func(_, _ int, f func(int) error) error { return f(0) }}
-	outcomes, err := editor.Edit(ctx, relation.Edit{Table: table, Mode: s.Edit.Mode, Key: c.Key, Changes: []relation.Change{change}})
-	switch {
-	case err != nil:
-		panic(err)
-	case len(outcomes[0].Problems) == 0:
-		return []string{strconv.Itoa(outcomes[0].Unchanged)}, nil
+	outcome, cause := editing.Send(ctx, cmp.Or(p.node, p.Caller), a.builds[1][n.kind()], relation.Edit{Table: table, Mode: s.Edit.Mode, Key: c.Key, Changes: []relation.Change{change}})
+	if len(outcome.Problems) == 0 {
+		return []string{strconv.Itoa(outcome.Unchanged)}, nil
 	}
-	problem := outcomes[0].Problems[0]
-	if err = errors.New(problem.Message); problem.Row >= 0 && !problem.Retry && !retryable.Is(node.err) {
+	problem := outcome.Problems[0]
+	if err = errors.New(problem.Message); problem.Row >= 0 && !problem.Retry && !retryable.Is(cause) {
 		return nil, failed{err, func(target error) bool { return target == errOwn }, group.Final, -1}
 	}
-	if node.err == nil || told(node.err) == unknown && !problem.Retry {
+	if cause == nil || told(cause) == unknown && !problem.Retry {
 		return nil, failed{err, func(error) bool { return false }, group.Final, -1}
 	}
-	return nil, node.err
+	return nil, cause
 }

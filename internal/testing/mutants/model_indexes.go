@@ -6,6 +6,8 @@ const (
 	indexCalls   = "internal/cluster/indexes/calls.go"
 	indexClaims  = "internal/cluster/indexes/claim.go"
 	indexLayouts = "internal/cluster/indexes/layouts.go"
+	indexLookup  = "internal/cluster/indexes/lookup.go"
+	indexPass    = "internal/state/rsm/indexing/pass.go"
 	indexShard   = "internal/cluster/indexes/shard/shard.go"
 	indexChanges = "internal/state/rsm/indexing/changes.go"
 	indexStage   = "internal/state/rsm/indexing/stage.go"
@@ -43,6 +45,8 @@ var indexMutants = []Mutant{
 		"if len(v.rowsWith(x.Name, key)) > 0 {", "if len(v.rowsWith(x.Name, key)) > 1 {", "calls"),
 	foundInIndexes("claim-ignores-the-stored-policy", indexClaims,
 		"r.of.Type, r.of.Policy)", "r.of.Type, globalindex.Version{})", "layouts"),
+	foundInIndexes("object-ignores-its-stored-policy", indexStage,
+		"return s.policy.Before(p.Version) ||", "return s.policy.Version != p.Version ||", "policies"),
 	foundInIndexes("lacking-build-writes", indexChanges,
 		"if d == nil && x.Unique && !c.Rewinds {", "if d == nil && x.Unique && false {", "deploys"),
 	foundInIndexes("lacking-build-leaves-rows-out", indexChanges,
@@ -76,4 +80,28 @@ var indexMutants = []Mutant{
 		"case globalindex.IsUnavailable(run.Err):", "case globalindex.IsUnavailable(nil):", "layouts"),
 	foundInIndexes("refused-key-starves-a-timer", timerStage,
 		"if d.Leader.Verdicts == nil {", "if true {", "rewinds"),
+	foundInIndexes("import-skips-a-duplicate", "group/edit.go",
+		"// in a unique index\n\t\t\treturn false, duplicate", "// in a unique index\n\t\t\treturn true, nil", "edits"),
+	foundInIndexes("migration-keeps-the-old-keys", "group/global_index.go",
+		"cmp.Or(x.since, version)", "cmp.Or(x.since, min(version, 1))", "migrations"),
+	foundInIndexes("same-keys-are-built-again", "group/global_index.go",
+		"cmp.Or(x.since, version)", "cmp.Or(version, x.since)", "migrations"),
+	foundInIndexes("copy-takes-keys", indexChanges,
+		"if s.Draft.State.Ledger.IsCopy(s.Draft.State.Name) || bytes", "if bytes", "copies"),
+	foundInIndexes("erase-sweeps-nothing", "internal/cluster/indexes/forget.go",
+		"bool { return true })", "bool { return false })", "erases"),
+	foundInIndexes("pass-ends-after-one-step", indexPass,
+		"len(to.To) == 0 {", "true {", "layouts"),
+	foundInIndexes("full-queue-begins-no-pass", indexChanges,
+		"s.beginPass(other, p.Builds)", "_ = p", "calls"),
+	foundInIndexes("missing-hint-means-not-found", indexLookup,
+		"counts); len(hits) == 0 {", "counts); len(hits) == 0 && !s.Router.Follows(t.shardName(t.shardOf(&globalindex.Place{Key: r.Key}))) {", "faults"),
+	foundInIndexes("sole-entry-stands-for-any-object", "internal/cluster/indexes/shard/entries.go",
+		"found && r.Entry.Place.Compare(&place) == 0, err", "found, err", "calls"),
+	{
+		Name: "global-index-upkeep-is-a-use", Hazard: 360, File: "internal/replica/engine/read.go", Level: ByTest,
+		Why: "no sweep or verification of the model runs while it waits for objects to expire",
+		Old: "if globalindex.IsUpkeep(query) {", New: "if globalindex.IsUpkeep(nil) {",
+		CaughtBy: "./fleet -run ^TestOnlyReadsOfRowsAreAUseOfAnIndexedObject$",
+	},
 }

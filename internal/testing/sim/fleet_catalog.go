@@ -203,7 +203,7 @@ func (f *fleetRun) goneGroup(id ident.GroupID) {
 // unnamedGroup records that a group does not have its name any more.
 func (f *fleetRun) unnamedGroup(g *groupModel) {
 	n := f.nameOf(g.name)
-	if n.group != g.id {
+	if n == nil || n.group != g.id {
 		return // it never served, or was an archive
 	}
 	n.group = 0

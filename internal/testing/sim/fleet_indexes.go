@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -18,7 +19,11 @@ import (
 func Indexes(log io.Writer) indexes.Target {
 	return func(seed uint64, types func(node int) []group.Type, use func(indexes.Fleet)) error {
 		p := modelPlan(seed)
-		p.Log, p.Faults, p.trueClocks = log, p.Faults|Full, seed%4 != 0
+		p.Log, p.Faults, p.trueClocks, p.caseErases = log, p.Faults|Full, seed%4 != 0, true
+		if seed%5%2 == 1 { // a pass takes several steps, and a queue holds up to about five changes
+			r := rand.New(rand.NewPCG(seed, 0x6c696d697473))
+			p.indexStep, p.indexQueue = pick(r, 1, 2), pick(r, 1, 60, 200)
+		}
 		return runDeployed(p, types, nil, func(s deployed) { use(indexed{&remembering{deployed: s}}) })
 	}
 }

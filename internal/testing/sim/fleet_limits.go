@@ -116,7 +116,7 @@ func (l *catalogModel) settingDecided(key, value string) {
 	switch {
 	case strings.HasPrefix(key, restoreKey):
 		l.restoreDecided(value)
-	case strings.HasPrefix(key, "erase/") && f.plan.Faults&Erase != 0:
+	case strings.HasPrefix(key, "erase/") && (f.plan.Faults&Erase != 0 || f.plan.caseErases):
 	case strings.HasPrefix(key, catalog.UsagePrefix), strings.HasPrefix(key, "index."), key == "ended/wait":
 	case key == pauseKey && value == "":
 	case key == pauseKey:

@@ -169,6 +169,7 @@ func (m *machine) parts(p *process) deps.Node {
 		},
 		Host: func(c engine.HostConfig) (*engine.Host, error) {
 			c.CarriedHistory = [...]int{0, 1, 300}[(f.plan.Seed+uint64(n.place))%3] // so that replicas also derive the history of small changes
+			c.IndexLimits.StepEntries, c.IndexLimits.QueueBytes = f.plan.indexStep, int64(f.plan.indexQueue)
 			told := c.OnChange
 			c.OnChange = func(i engine.Info) {
 				n.changed(i)

@@ -60,7 +60,9 @@ type Plan struct {
 	bank                    bool          // there are transactions and messages
 	functions               bool          // some of these transactions are functions
 	rowsOnDisk              bool          // tables go to the disk after a few rows
+	indexStep, indexQueue   int           // the fields of program.IndexLimits
 	trueClocks              bool          // nodes start with the true time
+	caseErases              bool          // the case of a model asks for erases, and checks them itself
 	slowDisks               bool          // see fleetRun.slowDisks; no seed draws it
 	oneMove                 bool          // an operator allows one move at a time from the beginning
 	operates                bool          // it ends with fleetRun.operate, whatever its seed

@@ -18,6 +18,7 @@ const removeAfter = 3 * time.Minute
 type build struct {
 	Code, Rank int
 	Dropped    bool // the unique ones
+	Migrations migrations
 }
 
 func (b build) unique() []index {
@@ -52,9 +53,10 @@ type change struct {
 	edits      []edit
 	followUps  []*change
 
-	swallows bool // it goes on after ErrDuplicate
-	fails    bool
-	ends     bool
+	swallows   bool // it goes on after ErrDuplicate
+	fails      bool
+	ends       bool
+	byOperator bool // it is an edit or an import, and runs no command
 
 	cause  *change       // that schedules or sends it
 	after  time.Duration // 0 for a message
@@ -83,9 +85,9 @@ func (c *change) String() string {
 	for _, f := range c.followUps {
 		parts = append(parts, fmt.Sprintf("after %v %v", f.after, f))
 	}
-	for i, is := range []bool{c.swallows, c.fails, c.ends} {
+	for i, is := range []bool{c.swallows, c.fails, c.ends, c.byOperator} {
 		if is {
-			parts = append(parts, []string{"swallow", "fail", "end"}[i])
+			parts = append(parts, []string{"swallow", "fail", "end", "by an operator"}[i])
 		}
 	}
 	return fmt.Sprintf("%s#%d(%s)", objectNames[c.object], c.id, strings.Join(parts, "; "))
@@ -109,6 +111,7 @@ type program struct {
 	table   *group.TableOf[int, row]
 	change  *group.Operation[state, int, int] // returns the number of its version
 	look    *group.Operation0[state, picture]
+	put     *group.Operation[state, row, group.None] // for copies, which have no versions
 	ended   *group.Action[state, int]
 	readers map[index]reader
 }
@@ -126,6 +129,10 @@ func (a *app) newProgram(b build) *program {
 	}
 	p := &program{Definition: d, app: a, build: b, table: group.Table(d, "rows", func(w row) int { return w.ID }), readers: make(map[index]reader)}
 	p.change, p.look = group.CommandWithMeta(d, "change", p.apply), group.Query0WithMeta(d, "look", p.show)
+	p.put = group.CommandWithMeta(d, "put", func(m group.Meta, _ *state, w row) (group.None, error) {
+		return group.None{}, p.table.In(m).Put(p.stored(w))
+	})
+	b.Migrations.declare(p.table)
 	p.ended = group.Effect(d, "ended", func(_ context.Context, _ group.Caller, _ string, number int) error { // no state is left to show this version
 		a.versions[number].confirm(a.now())
 		return nil
@@ -133,15 +140,18 @@ func (a *app) newProgram(b build) *program {
 	for _, x := range b.indexes() {
 		if x.name == slugs {
 			rowOf := func(s state) row { return s.Slug }
-			p.readers[x] = declare(p, x, rowOf, group.GlobalStateMultiIndex(d, x.name, func(s state) []int { return x.keysOf(rowOf(s)) }))
+			of := group.GlobalStateMultiIndex(d, x.name, func(s state) []int { return x.keysOf(rowOf(s)) })
+			p.readers[x] = readerOf[state]{declare(p, x, of), rowOf, 0}
 		} else {
-			p.readers[x] = declare(p, x, func(w row) row { return w }, group.GlobalMultiIndex(p.table, x.name, x.keysOf))
+			of := group.GlobalMultiIndex(p.table, x.name, x.storedKeysOf)
+			b.Migrations.declareSameKeys(of)
+			p.readers[x] = readerOf[row]{declare(p, x, of), p.loaded, b.Migrations.shift()}
 		}
 	}
 	return p
 }
 
-func declare[R any](p *program, x index, rowOf func(R) row, of *group.GlobalIndexOf[int, R]) reader {
+func declare[R any](p *program, x index, of *group.GlobalIndexOf[int, R]) *group.GlobalIndexOf[int, R] {
 	of.Shards(p.Shards).Version(x.form)
 	if x.name != ranks {
 		of.Unique()
@@ -149,15 +159,16 @@ func declare[R any](p *program, x index, rowOf func(R) row, of *group.GlobalInde
 	if x.name != ranks && p.build.Dropped {
 		of.Dropped()
 	}
-	return readerOf[R]{of, rowOf}
+	return of
 }
 
 func (p *program) apply(m group.Meta, s *state, id int) (int, error) {
 	c := p.changes[id]
-	v := &version{parent: p.versions[s.Version], change: c}
-	if v.parent != nil {
-		v.rows = v.parent.rows
+	number, err := p.versionOf(m, s)
+	if err != nil {
+		return 0, err
 	}
+	v := p.versions[number].next(c)
 	for _, e := range c.edits {
 		if err := p.edit(m, s, v, e); err != nil {
 			return 0, err
@@ -205,7 +216,7 @@ func (p *program) edit(m group.Meta, s *state, v *version, e edit) (err error) {
 	case w.Made == 0:
 		_, err = p.table.In(m).Delete(w.ID)
 	default:
-		err = p.table.In(m).Put(w)
+		err = p.table.In(m).Put(p.stored(w))
 	}
 	if err == nil && w.Made == 0 {
 		v.rows[w.ID] = row{}
@@ -240,13 +251,16 @@ func (a *app) numberOf(v *version) int {
 	return a.known[key].number
 }
 
-func (p *program) show(m group.Meta, s *state) (picture, error) {
-	all := picture{State: *s}
-	for w, err := range p.table.In(m).All() {
+func (p *program) show(m group.Meta, s *state) (all picture, err error) {
+	all.State = *s
+	if all.State.Version, err = p.versionOf(m, s); err != nil {
+		return all, err
+	}
+	for w, err := range p.table.In(m).Before(slots).All() {
 		if err != nil {
 			return all, err
 		}
-		all.Rows = append(all.Rows, w)
+		all.Rows = append(all.Rows, p.loaded(w))
 	}
 	return all, nil
 }
@@ -274,6 +288,7 @@ type reader interface {
 type readerOf[R any] struct {
 	*group.GlobalIndexOf[int, R]
 	rowOf func(R) row
+	shift int // of the stored keys
 }
 
 func (r readerOf[R]) hitOf(h group.Hit[R]) hit {
@@ -281,12 +296,12 @@ func (r readerOf[R]) hitOf(h group.Hit[R]) hit {
 }
 
 func (r readerOf[R]) get(ctx context.Context, c group.Caller, key int) (hit, bool, error) {
-	h, found, err := r.Get(ctx, c, key)
+	h, found, err := r.Get(ctx, c, key+r.shift)
 	return r.hitOf(h), found, err
 }
 
 func (r readerOf[R]) list(ctx context.Context, c group.Caller, l listing) (all []hit, err error) {
-	some := r.From(l.From)
+	some := r.From(l.From + r.shift)
 	if l.Reverse {
 		some = some.Reverse()
 	}

@@ -3,8 +3,8 @@
 //	case.go     what a seed generates
 //	app.go      the builds of the application
 //	version.go  what objects have had, and which keys that gives them
-//	write.go    commands and transactions; read.go has lookups and pages
-//	run.go      the steps of a case; deploy.go, operate.go and lose.go have the larger ones
+//	write.go    commands and transactions; read.go has lookups and pages, and edit.go the edits of operators
+//	run.go      the steps of a case; deploy.go, migrate.go, operate.go, lose.go and erase.go have the larger ones
 //	check.go    turning all calls into events; order.go searches for an order that explains them
 package indexes
 
@@ -50,12 +50,19 @@ const (
 	restore      deed = "the restore of an object"
 	newFleet     deed = "the restore of the fleet"
 	recovery     deed = "a forced recovery"
+	edits        deed = "edits and imports"
+	migration    deed = "a migration"
+	lateLeader   deed = "a leader that has not heard of an index"
+	copying      deed = "the restore of a copy"
+	erase        deed = "an erase"
 )
 
-var themes = []struct {
+type theme struct {
 	name  Theme
 	deeds []deed
-}{
+}
+
+var themes = []theme{
 	{"calls", []deed{justCalls, newLeader}},
 	{"faults", []deed{fault, fault, fault, fault, fullDisks, newLeader, staleCatalog}},
 	{"outages", []deed{shardDown, justCalls, justCalls}},
@@ -66,6 +73,18 @@ var themes = []struct {
 	{"backups", []deed{restore, newFleet, justCalls}},
 	{"recoveries", []deed{recovery, justCalls, justCalls}},
 }
+
+// laterThemes are chosen with a random source of their own, so that pinned seeds keep their cases.
+var laterThemes = []theme{
+	{"edits", []deed{edits, edits, edits}},
+	{interruptions, []deed{rewind, rewind, restore, restore, newFleet}},
+	{"migrations", []deed{migration, justCalls}},
+	{"policies", []deed{lateLeader}},
+	{"copies", []deed{copying, justCalls}},
+	{"erases", []deed{erase, justCalls}},
+}
+
+const interruptions Theme = "interruptions"
 
 // A Case is the settings of an application, and what happens to it.
 type Case struct {
@@ -80,6 +99,9 @@ type settings struct {
 	Keyed   bool // calls have idempotency keys, so objects linger after their ends
 	Expires bool
 	History bool
+	Edits   bool
+	// Interrupts lets faults begin during rewinds and restores.
+	Interrupts bool
 }
 
 // A step makes all its choices with its own seed, so it stays much the same when the shrinker removes others.
@@ -102,11 +124,18 @@ func generate(seed uint64, only Theme) *Case {
 	r := rand.New(rand.NewPCG(seed, 0x696e6465786573))
 	c := &Case{settings: settings{First: build{Code: 1, Rank: 1}, Keys: pick(r, 2, 4, 8), Shards: pick(r, 1, 2), Keyed: r.IntN(2) == 0}}
 	deeds := []deed{justCalls}
-	for _, t := range themes {
-		chosen := r.IntN(4) == 0 || t.name == "faults" && r.IntN(2) == 0
+	offer := func(t theme, chosen bool) {
 		if only == "" && chosen || slices.Contains(strings.Split(string(only), ","), string(t.name)) {
 			deeds = append(deeds, t.deeds...)
+			c.Interrupts = c.Interrupts || t.name == interruptions
 		}
+	}
+	for _, t := range themes {
+		offer(t, r.IntN(4) == 0 || t.name == "faults" && r.IntN(2) == 0)
+	}
+	later := rand.New(rand.NewPCG(seed, 0x6c61746572))
+	for _, t := range laterThemes {
+		offer(t, later.IntN(5) == 0)
 	}
 	for range 6 + r.IntN(10) {
 		c.steps = append(c.steps, step{pick(r, deeds...), r.Uint64()})
@@ -115,5 +144,6 @@ func generate(seed uint64, only Theme) *Case {
 		c.First = build{}
 	}
 	c.Expires, c.History = slices.Contains(deeds, expiry) && r.IntN(2) == 0, slices.Contains(deeds, rewind)
+	c.Edits = slices.Contains(deeds, edits)
 	return c
 }

@@ -1,6 +1,7 @@
 package indexes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,7 @@ var (
 	timerPutOff     = driver.Allowance{Reason: "a timer is overtaken after a full disk or a build without its index has put it off", Burst: 20, PerMille: 3}
 	rowMoved        = driver.Allowance{Reason: "a page lacks a row that has changed its key meanwhile, or is read beside a rewind, a restore or a removal", Burst: 270, PerMille: 180}
 	operatorRefused = driver.Allowance{Reason: "a rewind or a restore fails for another reason than a duplicate", Burst: 6, PerMille: 2}
+	interrupted     = driver.Allowance{Reason: "a fault makes a rewind fail before it changes anything", Burst: 9, PerMille: 8}
 )
 
 // calmAfter is how long a fault may make calls fail.
@@ -124,6 +126,8 @@ func (r *runner) addCall(c *call, made map[*change]*version) {
 		}
 	}
 	switch {
+	case len(versions) == 0 && c.applied != 0:
+		r.fail("an edit is lost", "%v", c)
 	case len(versions) == 0:
 	case c.refused:
 		r.fail("a call that has failed is applied", "%v", c)
@@ -136,7 +140,7 @@ func (r *runner) addCall(c *call, made map[*change]*version) {
 
 // addChange adds the event of some versions that were committed together.
 func (r *runner) addChange(c *call, from int64, what string, versions ...*version) {
-	to := versions[0].seen
+	to := cmp.Or(c.applied, versions[0].seen)
 	for _, v := range versions {
 		to = min(to, v.seen)
 	}

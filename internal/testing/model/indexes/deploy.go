@@ -13,11 +13,12 @@ import (
 type deployment struct {
 	programs [Nodes]*program
 	// published has the builds that the catalog may have for each node.
-	published [Nodes][]build
-	newest    build // that has all indexes
-	ready     bool  // all nodes have that build, and its indexes have been ready since
-	proven    bool  // the fleet has had time to record the first build
-	promises  []*promise
+	published  [Nodes][]build
+	newest     build // that has all indexes
+	ready      bool  // all nodes have that build, and its indexes have been ready since
+	proven     bool  // the fleet has had time to record the first build
+	promises   []*promise
+	migrations migrations // that all builds have from now on
 }
 
 // install gives all nodes their first build. Its indexes hold from the first write on.
@@ -45,6 +46,7 @@ func (r *runner) deployAny() {
 }
 
 func (r *runner) deploy(b build, nodes ...int) {
+	b.Migrations = r.migrations
 	if nodes = slices.DeleteFunc(nodes, func(node int) bool { return r.programs[node].build == b }); len(nodes) == 0 {
 		return
 	}
@@ -63,6 +65,33 @@ func (r *runner) deploy(b build, nodes ...int) {
 	r.ready = false
 	r.Restart(nodes...)
 	r.shake()
+}
+
+// leadWithOldCatalog adds the unique indexes behind the back of a node, which then leads all objects. Only their stored policy tells it of the indexes.
+func (r *runner) leadWithOldCatalog() {
+	nodes := r.random.Perm(Nodes)
+	late, other, last := nodes[0], nodes[1], nodes[2]
+	leadAll := func(node int) {
+		for _, name := range objectNames {
+			r.Lead(name, node)
+		}
+	}
+	r.drop()
+	r.deploy(r.newest, late, other)
+	r.survey()
+	for _, x := range r.newest.unique() {
+		_ = r.empty(r.present.duplicates(x, new(world))) // if some remain, the indexes only get ready later
+	}
+	r.Lead("catalog", other)
+	r.StarveCatalog(late, time.Minute)
+	r.deploy(r.newest, last)
+	leadAll(other)
+	r.Wait(8 * time.Second)
+	leadAll(late)
+	r.startCallers(allObjects, false, 0)()
+	r.StarveCatalog(late, 0)
+	r.shake()
+	r.heal()
 }
 
 // mayGiveUp reports whether all nodes may have agreed to drop a unique index, or on another form. To lack it is not enough.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
 // The steps here replace objects without a command. The model must know what these had before, so they rest first, and callers change only other objects.
@@ -101,11 +102,14 @@ func (r *runner) rewind() {
 	defer wait()
 	r.shake()
 	var status view.Rewind
-	err := r.try(func(ctx context.Context, n Node) (err error) {
+	err := r.attempt(r.Interrupts, func(ctx context.Context, n Node) (err error) {
 		status, err = n.Undoer.Begin(ctx, options, "model")
 		return err
 	})
-	if err == nil {
+	if err != nil && r.Interrupts { // it may still begin
+		r.Wait(calmAfter)
+	}
+	if err == nil || r.Interrupts {
 		r.insist("the rewind", func(ctx context.Context, n Node) (err error) {
 			if status, err = n.Undoer.Status(ctx); err == nil && status.Stage != view.RewindOver {
 				return fmt.Errorf("it is %s", status.Stage)
@@ -113,11 +117,18 @@ func (r *runner) rewind() {
 			return err
 		})
 	}
-	if err == nil && status.Failure != "" {
-		err = errors.New(status.Failure)
+	if !status.Began.IsZero() && !status.Began.Equal(r.rewound) {
+		if r.rewound, err = status.Began, nil; status.Failure != "" {
+			err = errors.New(status.Failure)
+		}
 	}
 	r.note("  %+v: %v", options, err)
 	r.conclude(began, rewind, err, then.world, objects...)
+}
+
+// isConflict goes by the text, which is all that the status of a rewind has.
+func isConflict(err error) bool {
+	return err != nil && strings.Contains(err.Error(), group.ErrDuplicate.Error())
 }
 
 // conclude adds the event of an operator's action that a duplicate refuses.
@@ -126,9 +137,11 @@ func (r *runner) conclude(began int64, what deed, err error, then world, objects
 	case err == nil:
 		r.Counts["successes of "+string(what)]++
 		r.reset(began, what, then, objects...)
-	case strings.Contains(err.Error(), group.ErrDuplicate.Error()):
+	case isConflict(err):
 		r.expectConflict(began, what, then, objects...)
-	default: // the next survey checks that it has changed nothing
+	case r.Interrupts: // the next survey checks that it has changed nothing
+		r.Allow(interrupted)
+	default:
 		r.Allow(operatorRefused)
 	}
 }
@@ -146,28 +159,96 @@ func (r *runner) backUp(selection view.Selection) *bytes.Buffer {
 	return file
 }
 
-func (r *runner) restore(file *bytes.Buffer, selection view.Selection) error {
-	err := r.try(func(ctx context.Context, n Node) error {
-		_, err := n.Restore(ctx, file, view.RestoreOptions{Selection: selection})
+// restore returns the outcome of a restore. If it is faulty, a fault begins meanwhile, and the operator repeats it until it succeeds or meets a duplicate.
+func (r *runner) restore(file *bytes.Buffer, options view.RestoreOptions, faulty bool) error {
+	job := func(ctx context.Context, n Node) error {
+		_, err := n.Restore(ctx, bytes.NewReader(file.Bytes()), options)
+		r.note("  restore: %v", err)
+		return err
+	}
+	err := r.attempt(faulty, job)
+	if !faulty {
+		return err
+	}
+	r.await("a restore", func() error {
+		if err != nil && !isConflict(err) {
+			r.Counts["restores that were repeated"]++
+			err = r.try(job)
+		}
+		if isConflict(err) {
+			return nil
+		}
 		return err
 	})
-	r.note("  restore: %v", err)
+	if err != nil { // an earlier attempt may still hold the name
+		r.insist("giving up a restore", func(ctx context.Context, n Node) error { return n.AcceptRestore(ctx) })
+	}
 	return err
 }
 
-// restoreObject backs an object up, removes it, and restores it while others compete for its keys.
+// A saved is the backup of one object.
+type saved struct {
+	object    int
+	then      world
+	selection view.Selection
+	file      *bytes.Buffer
+}
+
+// saveAny backs up any object, and returns nil if that does not exist. All must be at rest.
+func (r *runner) saveAny() *saved {
+	s := &saved{object: r.random.IntN(objectCount), then: r.present}
+	if s.then[s.object] == nil {
+		return nil
+	}
+	s.selection = view.Selection{Names: []string{objectNames[s.object]}}
+	s.file = r.backUp(s.selection)
+	return s
+}
+
 func (r *runner) restoreObject() {
 	r.rest()
-	object, then := r.random.IntN(objectCount), r.present
-	if then[object] == nil {
+	if s := r.saveAny(); s != nil {
+		r.replace(s)
+	}
+}
+
+// replace removes an object, and restores it while others compete for its keys.
+func (r *runner) replace(s *saved) {
+	r.remove(s.object)
+	wait, began := r.startCallers(allBut(s.object), true, pick(r.random, 0, 300*time.Millisecond)), r.now()
+	r.conclude(began, restore, r.restore(s.file, view.RestoreOptions{Selection: s.selection}, r.Interrupts), s.then, s.object)
+	wait()
+}
+
+// restoreCopy restores an object under another name, and gives that copy all keys. To the callers of this and all later steps, it must make no difference.
+func (r *runner) restoreCopy() {
+	r.rest()
+	s := r.saveAny()
+	if s == nil {
 		return
 	}
-	selection := view.Selection{Names: []string{objectNames[object]}}
-	file := r.backUp(selection)
-	r.remove(object)
-	wait, began := r.startCallers(allBut(object), true, pick(r.random, 0, 300*time.Millisecond)), r.now()
-	r.conclude(began, restore, r.restore(file, selection), then, object)
-	wait()
+	name := fmt.Sprint("spare-", r.Counts[string(copying)])
+	r.beside(time.Second, func() {
+		r.shake()
+		if err := r.restore(s.file, view.RestoreOptions{Selection: s.selection, As: name}, r.tossUp()); err != nil {
+			r.fail("the restore of a copy fails", "%v", err)
+		}
+		r.insist("the writes of a copy", func(ctx context.Context, n Node) (err error) {
+			for key := 1; key <= r.Keys && err == nil; key++ {
+				_, err = r.programs[0].put.Call(ctx, n, name, row{ID: slots + key, Code: key, Alias1: key, Rank: key})
+			}
+			if errors.Is(err, group.ErrDuplicate) {
+				r.fail("a copy is refused a key", "%v", err)
+			}
+			return err
+		})
+	})
+	r.startCallers(allObjects, false, 0)()
+	r.eachEntry(func(shard string, at globalindex.Place) {
+		if at.Object == name {
+			r.fail("a copy is in an index", "%s has %v", shard, at)
+		}
+	})
 }
 
 // restoreFleet makes a backup while keys move between objects, and restores it in a new fleet.
@@ -183,7 +264,7 @@ func (r *runner) restoreFleet() {
 	r.Replace()
 	r.shake()
 	began := r.now()
-	if err := r.restore(file, view.Selection{}); err != nil {
+	if err := r.restore(file, view.RestoreOptions{}, r.Interrupts); err != nil {
 		r.fail("the restore of a fleet fails", "%v", err)
 	}
 	r.survey()

@@ -18,13 +18,17 @@ func shardsOf(ctx context.Context, n Node) ([]string, error) {
 	return n.GroupNames(ctx, globalindex.ShardType, group.Filter{}, 1000)
 }
 
-// anyShard returns the name of a shard, mostly one of the codes, or "".
-func (r *runner) anyShard() string {
-	var names []string
+func (r *runner) allShards() (names []string) {
 	r.insist("the list of shards", func(ctx context.Context, n Node) (err error) {
 		names, err = shardsOf(ctx, n)
 		return err
 	})
+	return names
+}
+
+// anyShard returns the name of a shard, mostly one of the codes, or "".
+func (r *runner) anyShard() string {
+	names := r.allShards()
 	of := "/" + pick(r.random, codes, codes, codes, aliases, slugs, ranks) + "/"
 	if names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, of) }); len(names) == 0 {
 		return ""

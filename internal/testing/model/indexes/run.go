@@ -84,7 +84,9 @@ type runner struct {
 	present world // as of the last survey
 	used    [objectCount]int64
 
-	forced bool // a recovery may have made duplicates
+	forced   bool               // a recovery may have made duplicates
+	rewound  time.Time          // when the last rewind began
+	editable [objectCount]int64 // from when on no earlier edit can still be applied
 
 	calls  []*call
 	pages  []*page
@@ -142,12 +144,8 @@ func (r *runner) goesOn() bool {
 
 var errCrashed = errors.New("the node has crashed")
 
-// try runs a job once.
-func (r *runner) try(job func(context.Context, Node) error) error {
-	err := errCrashed
-	r.Start(func(ctx context.Context, n Node) { err = job(ctx, n) })()
-	return err
-}
+// try is attempt without a fault.
+func (r *runner) try(job func(context.Context, Node) error) error { return r.attempt(false, job) }
 
 // patience is how long the fleet may take for anything once its faults have ended.
 const patience = 150 * time.Second
@@ -220,6 +218,34 @@ func (r *runner) beside(lasting time.Duration, do func()) {
 
 func (r *runner) shake() { r.shaken = r.now() }
 
+func (r *runner) tossUp() bool { return r.random.IntN(2) == 0 }
+
+// interrupt lets a fault begin within an action that has just been started. Its steps take between 0.3 and 30 ms, depending on the seed.
+func (r *runner) interrupt() {
+	r.Wait(time.Duration(r.random.Int64N(int64(pick(r.random, 10*time.Millisecond, 60*time.Millisecond, 400*time.Millisecond)))))
+	r.note("  a fault begins")
+	switch r.random.IntN(8) {
+	case 0:
+		r.FillDisks()
+	case 1, 2:
+		r.Restart(r.random.IntN(Nodes))
+	default:
+		r.Fail(r.random.Uint64())
+	}
+	r.shake()
+}
+
+// attempt runs a job once. If it is faulty, a fault begins meanwhile.
+func (r *runner) attempt(faulty bool, job func(context.Context, Node) error) error {
+	err := errCrashed
+	wait := r.Start(func(ctx context.Context, n Node) { err = job(ctx, n) })
+	if faulty {
+		r.interrupt()
+	}
+	wait()
+	return err
+}
+
 func (r *runner) do(d deed) {
 	r.Counts[string(d)]++
 	switch d {
@@ -259,6 +285,16 @@ func (r *runner) do(d deed) {
 		r.restoreFleet()
 	case recovery:
 		r.recoverObject()
+	case edits:
+		r.beside(pick(r.random, 0, 0, time.Second), r.editObjects)
+	case migration:
+		r.migrate()
+	case lateLeader:
+		r.leadWithOldCatalog()
+	case copying:
+		r.restoreCopy()
+	case erase:
+		r.erase()
 	}
 }
 

@@ -14,6 +14,7 @@ type row struct {
 	Alias1, Alias2 int
 	Rank           int
 	Made           int // the change that has put it, or 0 if the slot is empty
+	Era            int // only in a stored row, see migrations
 }
 
 func (w row) String() string {
@@ -60,6 +61,7 @@ type version struct {
 	parent  *version // nil for the first one of a life
 	change  *change
 	rows    [slots]row
+	edited  int       // the ID of the last edit of an operator that it has
 	refused []attempt // the duplicates that the command has swallowed, unless the object itself explains them
 	seen    int64     // when it was first known to be committed, or 0
 }
@@ -83,6 +85,14 @@ func (v *version) row(slot int) row {
 		return row{}
 	}
 	return v.rows[slot]
+}
+
+// next returns a version that a change has yet to make of v, which may be nil.
+func (v *version) next(c *change) *version {
+	if v == nil {
+		return &version{change: c}
+	}
+	return &version{parent: v, change: c, rows: v.rows, edited: v.edited}
 }
 
 // confirm notes that the version, which may be nil, is committed by now.

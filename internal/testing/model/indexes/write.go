@@ -19,6 +19,7 @@ type call struct {
 	script []instruction
 
 	began   int64
+	applied int64    // when an edit has returned with success, or 0
 	refused bool     // it has certainly changed nothing
 	answers []lookup // of the function's last run, if the call has succeeded
 }
@@ -177,6 +178,8 @@ func (r *runner) send(ctx context.Context, n Node, p *program, c *call) (made []
 	switch {
 	case c.script != nil:
 		return r.runFunction(ctx, n, p, c)
+	case c.changes[0].byOperator:
+		return nil, nil, r.sendEdit(ctx, n, p, c)
 	case len(c.changes) == 1:
 		var opts []group.CallOption
 		if r.Keyed {
@@ -290,6 +293,8 @@ func (c *call) kind() string {
 		return "function"
 	case len(c.changes) > 1:
 		return "transaction"
+	case c.changes[0].byOperator:
+		return "edit"
 	}
 	return "command"
 }
