@@ -1,6 +1,7 @@
 package incarnation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -175,10 +176,16 @@ func (t *Tracker) note(c *wire.Claim, r *refusal) {
 		r.final = r.final || now-known.since > int64(finalAfter)
 		return
 	}
+	t.record(c.Node, Refusal{Name: c.Name, Addr: c.Addr, Reason: r.text, start: c.Start})
+}
+
+// record keeps a refusal that begins now. The caller holds t.mu.
+func (t *Tracker) record(node ident.NodeID, r Refusal) {
 	if len(t.refusals) >= maxRefusals {
 		clear(t.refusals)
 	}
-	t.refusals[c.Node] = Refusal{Name: c.Name, Addr: c.Addr, Reason: r.text, At: t.c.Now(), start: c.Start, since: now}
+	r.At, r.since = t.c.Now(), t.c.Monotonic()
+	t.refusals[node] = r
 }
 
 // maxRefusals is how many refusals are recorded.
@@ -205,6 +212,9 @@ func (t *Tracker) judge(ctx context.Context, c *wire.Claim) error {
 	now := t.known(c.Node, registered)
 	if now.start != known.start && now.start != c.Start {
 		t.mu.Unlock()
+		if now.start.Number == c.Start.Number { // the other copy was accepted meanwhile
+			return now.judge(c, registered)
+		}
 		return errAgain
 	}
 	p := t.peers[c.Node]
@@ -217,6 +227,10 @@ func (t *Tracker) judge(ctx context.Context, c *wire.Claim) error {
 		t.peers[c.Node] = p
 	}
 	newer := p.start != c.Start
+	if newer && p.start.Number == c.Start.Number {
+		// This node had accepted the copy that the catalog has not registered. That process may end without another handshake.
+		t.record(c.Node, Refusal{Name: cmp.Or(p.name, c.Name), Addr: cmp.Or(p.addr, "an unknown address"), Reason: fmt.Sprintf(sameNumber, p.start.Number), start: p.start})
+	}
 	if newer && p.start.Number != 0 {
 		p.former = append(p.former[max(0, len(p.former)-maxFormer+1):], p.start)
 	}
@@ -224,6 +238,7 @@ func (t *Tracker) judge(ctx context.Context, c *wire.Claim) error {
 		now.count = 0 // of another process
 	}
 	p.start, p.boot, p.count = c.Start, c.Boot, max(now.count, c.Count)
+	p.name, p.addr = c.Name, c.Addr
 	if synced := max(now.synced, c.Synced); newer || synced > p.synced {
 		p.synced = synced
 		t.changes++

@@ -312,6 +312,43 @@ func TestHazard54_HandshakesThatCross(t *testing.T) {
 	}
 }
 
+// Two copies of a folder start at the same time. The one that loses may end without another handshake, so a node that has met both
+// must report it, however their handshakes overlap.
+func TestACopyIsReportedAfterItsOnlyHandshake(t *testing.T) {
+	for name, meet := range map[string]func(t *testing.T, observer, winner *process, ofLoser wire.Claim){
+		"the winner is accepted first": func(t *testing.T, observer, winner *process, ofLoser wire.Claim) {
+			taken(t, observer.meets(winner))
+			_ = observer.Judge(t.Context(), ofLoser)
+		},
+		"the winner is accepted while the loser is judged": func(t *testing.T, observer, winner *process, ofLoser wire.Claim) {
+			elsewhere := observer.c.Elsewhere
+			observer.c.Elsewhere = func(context.Context, ident.NodeID, ident.Start, uint64) (string, error) {
+				observer.c.Elsewhere = elsewhere
+				return "", observer.meets(winner)
+			}
+			_ = observer.Judge(t.Context(), ofLoser)
+		},
+		"the loser is accepted first": func(t *testing.T, observer, winner *process, ofLoser wire.Claim) {
+			taken(t, observer.Judge(t.Context(), ofLoser))
+			register(t, winner)
+			taken(t, observer.meets(winner))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			observer, f := newFolder(t).start(1, nil), newFolder(t)
+			taken(t, observer.meets(f.start(2, nil)))
+			loser, winner := f.copied().start(2, nil), f.start(2, nil)
+			ofLoser := loser.claim(observer.Recall(2))
+			ofLoser.Addr = "loser:1"
+			meet(t, observer, winner, ofLoser)
+			taken(t, observer.meets(winner))
+			if got := observer.Refusals(); got[2].Addr != ofLoser.Addr {
+				t.Fatalf("the refusals are %+v, want one of the loser", got)
+			}
+		})
+	}
+}
+
 func TestAThousandRestartsWhileOthersAreAway(t *testing.T) {
 	observer := newFolder(t).start(1, nil)
 	f := newFolder(t)

@@ -16,6 +16,8 @@ type peer struct {
 	// About its present process. This is not durable.
 	boot  uint64 // 0 if there was no contact since this node started
 	count uint64 // its handshakes
+	// name and addr are those of its last accepted claim.
+	name, addr string
 	// change is Tracker.changes when its start was accepted.
 	change uint64
 	// former are the last starts that were accepted before. Their messages may still arrive.
@@ -24,6 +26,9 @@ type peer struct {
 
 // maxFormer is the maximum length of peer.former.
 const maxFormer = 4
+
+// sameNumber is the reason for refusing one of two starts that have the same number.
+const sameNumber = "another process is start %d of its node too: one of them began with a copy of the data folder, or the folder was set back"
 
 var (
 	errAgain   = errors.New("what is known of the node has changed meanwhile: try again")
@@ -49,6 +54,8 @@ func (p *peer) judge(c *wire.Claim, registered ident.Start) error {
 		return conflict("it is start %d of its node, and start %d was seen: a newer process took its place, or its data folder was set back", c.Start.Number, known)
 	case c.Start == p.start: // perhaps since Recall: nodes that restart dial each other at the same time
 		return p.judgeAgain(c)
+	case c.Start.Number == known: // no folder gives two starts one number, so it does not matter what was recalled
+		return conflict(sameNumber, known)
 	case c.Recalled.Number != known:
 		return errAgain
 	case c.Shown != p.start.Value:
