@@ -125,18 +125,20 @@ func (s *Store) RefusesMoves() bool {
 // leaves garbage.
 func (s *Store) admitMove(k store.Key, bytes, size int64, begun bool) error {
 	total, free := s.config.Folder.Space()
-	if total == 0 || !s.hasSets() {
+	if total == 0 {
 		return nil
 	}
+	fits := !s.hasSets() || AdmitsCopy(Reserve(total), free-bytes, size)
 	r, now := &s.refusals, s.config.Exec.Monotonic()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.paused, func(_ store.Key, until int64) bool { return until <= now })
-	if _, paused := r.paused[k]; !paused && AdmitsCopy(Reserve(total), free-bytes, size) {
+	_, paused := r.paused[k]
+	if fits && !paused {
 		return nil
 	}
 	r.until = now + int64(refusalLasts)
-	if begun {
+	if begun && !paused { // a leader tries again and again, which must not prolong the pause
 		if r.paused == nil {
 			r.paused = make(map[store.Key]int64)
 		}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -41,6 +43,36 @@ func TestANegligibleCopyIsRefusedOnlyIfItMayStopTables(t *testing.T) {
 			t.Errorf("%d bytes with %d MiB free: %v", c.size, c.free>>20, err)
 		}
 	}
+}
+
+// A copy is given up because the rows of the member's predecessor are not freed yet. That leaves the node without any set, so each further attempt
+// creates the first one. The pause must end although the leader keeps trying.
+func TestAttemptsDuringAPauseDoNotProlongIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, k := &volume{free: 2 << 30}, store.Key{Group: 2}
+		s := New(Config{Options: Options{Folder: disk}, Exec: scheduler.System})
+		attempt := func() error { // as Receive does it
+			if err := s.admitMove(k, 0, 0, false); err != nil {
+				return err
+			}
+			s.sets[k] = nil
+			defer delete(s.sets, k)
+			return s.admitMove(k, 8<<20, 1<<30, true)
+		}
+		if err := attempt(); !errors.Is(err, errNoRoomToMove) {
+			t.Fatalf("without room: %v", err)
+		}
+		disk.free = 7 << 30
+		for range refusalPause / time.Second {
+			if attempt() == nil {
+				t.Fatal("a copy is admitted during the pause")
+			}
+			time.Sleep(time.Second)
+		}
+		if err := attempt(); err != nil {
+			t.Fatalf("after the pause: %v", err)
+		}
+	})
 }
 
 func TestACopyThatATightVolumeAdmitsDoesNotStopItsGroup(t *testing.T) {

@@ -16,7 +16,7 @@ var spaceMutants = []Mutant{
 	},
 	{
 		Name: "space-is-not-kept-by-receivers", Hazard: 283, File: "internal/storage/rowstore/room.go", Level: BySpace,
-		Old: "if total == 0 || !s.hasSets() {", New: "if true {",
+		Old: "if total == 0 {", New: "if true {",
 		CaughtBy: "./internal/storage/rowstore -run ^TestANegligibleCopyIsRefused",
 	},
 	{
