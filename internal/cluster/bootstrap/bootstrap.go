@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
@@ -85,8 +86,9 @@ type Bootstrap struct {
 	zone     string
 	renewed  time.Time // see renewPause
 
-	drainedAt atomic.Int64 // of the operator's drain under which Activate returned last, see ActivatedDrained
-	entered   atomic.Bool  // see Entered
+	drainedAt atomic.Int64  // of the operator's drain under which Activate returned last, see ActivatedDrained
+	entered   atomic.Bool   // see Entered
+	discarded atomic.Uint64 // the member of the catalog that discardAhead has given up
 
 	lastRestored string // the last Config.Restored of this folder
 
@@ -210,6 +212,9 @@ func (b *Bootstrap) enter(ctx context.Context, zone string) error {
 	for {
 		of, renewed := b.Catalog.Group(), b.renewed
 		err := b.enterCatalog(ctx, of, zone)
+		if info, _ := b.Directory.Info(of); ctx.Err() == nil && errors.Is(err, consensus.ErrDiverged) && b.renewed.Equal(renewed) && (b.isAhead(info) || b.isDamaged(of)) {
+			continue // the next attempt decides about a member that was restored ahead of the fleet, or replaces it
+		}
 		if foundLate := err != nil && ctx.Err() == nil && b.renewed.Equal(renewed) && b.isDamaged(of) && engine.IsDamage(err); !foundLate && !errors.Is(err, errReplaced) {
 			return err
 		}
@@ -258,7 +263,13 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 		if b.Catalog.Group() != of {
 			return errReplaced
 		}
-		if c := b.Catalog.Current(); c != nil {
+		if info, _ := b.Directory.Info(of); b.isAhead(info) {
+			if err := b.discardAhead(ctx, info); errors.Is(err, errNewerBackup) {
+				return err
+			} else if err == nil {
+				return info.Failed
+			}
+		} else if c := b.Catalog.Current(); c != nil {
 			if node, ok := c.Node(b.ID); ok && node.Member == me.Member && node.Zone == zone && !b.mustPublish(c) {
 				drained := me.State == placement.Draining || me.State == placement.Inactive // only an operator's drain outlasts a registration
 				if drained || me.State == placement.Active && (node.State == placement.Active || node.Drained()) {

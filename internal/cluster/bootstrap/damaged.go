@@ -20,7 +20,7 @@ const damageCheck = 200 * time.Millisecond
 
 func (b *Bootstrap) isDamaged(of ident.GroupID) bool {
 	info, _ := b.Directory.Info(of)
-	return engine.IsDamage(info.Failed)
+	return engine.IsDamage(info.Failed) || info.Failed != nil && info.Member == ident.MemberID(b.discarded.Load())
 }
 
 // needsNewMember reports whether this node must not use its member of a catalog: it is damaged, or node.db may have lost its record.

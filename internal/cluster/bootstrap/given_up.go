@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -22,11 +23,17 @@ const (
 // was frozen or cut off. This node's copy of the catalog never shows that, because its member was removed and gets no
 // more changes. Without this, the node would keep using the old copy.
 func (b *Bootstrap) ReturnWhenGivenUp(ctx context.Context) {
+	toldNewer := false
 	for b.Exec.Sleep(ctx, givenUpInterval) {
 		b.compareCatalogs(ctx)
 		info, hosted := b.Directory.Info(b.Catalog.Group())
 		if err := b.dropReplaced(); err != nil {
 			b.Log.Warn("the copy of a former catalog could not be deleted; trying again", "error", err)
+		}
+		if b.Entered() && b.isAhead(info) && !toldNewer { // Activate may have returned before the leader's first entries arrived
+			if toldNewer = errors.Is(b.discardAhead(ctx, info), errNewerBackup); toldNewer {
+				b.Log.Error("this node cannot follow the catalog", "error", errNewerBackup)
+			}
 		}
 		damaged := b.isDamaged(b.Catalog.Group())
 		if hosted && !damaged && (info.Leader != 0 || info.Failed != nil) || !b.Entering.TryLock() {

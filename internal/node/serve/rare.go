@@ -73,6 +73,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return rpc.Handle(body, rpc.Infallible(s.Bootstrap.ServeRefuse))
 	case rpc.OpEnter:
 		return rpc.Encoded(s.Bootstrap.ServeEnter())
+	case rpc.OpMembersDigest:
+		return rpc.Handle(body, func(node ident.NodeID) (uint64, error) { return s.Bootstrap.ServeMembersDigest(ctx, node) })
 	case rpc.OpLogEnds:
 		return rpc.Encoded(s.Control.Backups.LogEnds(ctx))
 	case rpc.OpCut:

@@ -91,6 +91,7 @@ const (
 	OpPast                                // router.PastRequest: whether the catalog knows all objects of a time
 	OpRefuseNewer                         // as OpRefuse, for processes that release 5 still accepts
 	OpIndexRead                           // a globalindex.Read as a query, from a node that has no copy of the catalog
+	OpMembersDigest                       // a node: a digest of the members that the current catalog lists for it
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -191,3 +191,60 @@ func TestFoldersOfAllNodesAreSetBackTogether(t *testing.T) {
 	restartAll(func() {}) // the flag is still set, but has no effect any more
 	add(t, ctx, nodes[2], group, 1)
 }
+
+// One backup has entries of the catalog that the others lack, and the others go on without them. The node takes a new copy of the
+// catalog, unless those entries have given it members.
+func TestARestoredCatalogIsAheadOfTheFleet(t *testing.T) {
+	t.Parallel()
+	for _, addsGroup := range []bool{false, true} {
+		t.Run("a group was added: "+strconv.FormatBool(addsGroup), func(t *testing.T) {
+			t.Parallel()
+			ctx := within(t, 2*time.Minute)
+			f := New(t, localfleet.Config{Nodes: 3})
+			must(t, f.AddGroups(ctx, "g", 1, 3))
+			await(t, ctx, f, "the group at rest", Quiet, Members(3))
+			older, newer := f.Nodes()[:2], f.Nodes()[2]
+			backups := []string{t.TempDir(), t.TempDir()}
+			for i, n := range older { // without a restart, so that the later entries have the same term
+				must(t, n.Pause())
+				must(t, errors.Join(os.CopyFS(backups[i], os.DirFS(n.Dir)), n.Continue()))
+			}
+			want := "it gets a new one from the other nodes"
+			if addsGroup {
+				must(t, f.AddGroups(ctx, "lost", 1, 3))
+				await(t, ctx, f, "both groups at rest", Quiet, Members(6))
+				want = "start this node with an empty data directory"
+			}
+			for i := range 5 { // each entry makes the commit of the earlier ones durable
+				must(t, httpapi.Pause.Send(ctx, newer.Client(), "", httpapi.PauseBody{By: "test", Reason: strconv.Itoa(i)}))
+				must(t, httpapi.Resume.Send(ctx, newer.Client(), "", httpapi.ResumeBody{By: "test"}))
+			}
+			f.KillAll()
+			for i, n := range older {
+				copyData(t, n, backups[i])
+			}
+			f.AddFlags("--restored", "the fire")
+			startTogether(t, older)
+			for _, n := range older {
+				awaitLogged(t, ctx, n, "node is active", 2)
+			}
+			must(t, newer.Start())
+			awaitLogged(t, ctx, newer, want, 1)
+			if !addsGroup {
+				must(t, newer.AwaitActive(ctx))
+				add(t, ctx, newer, f.Groups()[0], 1)
+			}
+		})
+	}
+}
+
+// awaitLogged waits until the log of a node has a text so many times.
+func awaitLogged(t *testing.T, ctx context.Context, n *localfleet.Node, text string, times int) {
+	t.Helper()
+	for strings.Count(localfleet.LastLines(n.Log, 1000), text) < times {
+		if ctx.Err() != nil {
+			t.Fatalf("node %s has not logged %q", n.Name, text)
+		}
+		time.Sleep(localfleet.Poll) // between two looks
+	}
+}
