@@ -156,9 +156,10 @@ func (a *app) stoppedImport(name string, p *dataimport.Progress, err error) erro
 	for _, problem := range problems[:min(len(problems), shownProblems)] {
 		a.printProblem(name, problem)
 	}
-	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported%s.%s%s", name, plural(p.Rows, "row"),
-		textIf(p.Rows > 0, fmt.Sprintf(", through line %d", p.Line)),
-		textIf(p.Tried > p.Line, fmt.Sprintf(" Some rows up to line %d may be imported too.", p.Tried)),
+	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported%s%s.%s%s", name, plural(p.Rows+p.Partial, "row"),
+		textIf(p.Rows > 0, fmt.Sprintf(", %sthrough line %d", textIf(p.Partial > 0, "including all "), p.Line)),
+		textIf(p.Partial > 0, fmt.Sprintf("; the last batch, which ends at line %d, stored %s", p.Tried, plural(p.Partial, "row"))),
+		textIf(p.Tried > p.Line && !problems.Certain(), fmt.Sprintf(" Other rows up to line %d may be imported too.", p.Tried)),
 		textIf(!problems.Final(), " To continue, run the same command again."))))
 	if refused && !problems.Final() {
 		return failure("the fleet does not take the rows now", "see fleetctl doctor", httpapi.KindUnknownOutcome)

@@ -86,6 +86,8 @@ type Progress struct {
 	Unchanged int    `json:"unchanged"` // of Rows
 	Line      int    `json:"line"`      // of the last of Rows
 	Tried     int    `json:"tried"`     // the last line that was sent. Some of the rows after Line may be applied
+	// Partial is how many rows after Line are known to be applied when Run has failed. A rerun sends their batch again, so it is not saved.
+	Partial int `json:"-"`
 	// Shared replaces ID in the key, so that an object sees all tables of an export as one edit. Offset is added to the numbers of the batches, and puts
 	// them after those of the earlier tables. Release 5 has neither.
 	Shared string `json:"shared,omitempty"`
@@ -119,6 +121,11 @@ func (p Problems) Final() bool {
 	return slices.ContainsFunc(p, func(one *Problem) bool { return !one.Unknown })
 }
 
+// Certain reports whether the outcome of each row in the batch is known.
+func (p Problems) Certain() bool {
+	return len(p) > 0 && !slices.ContainsFunc(p, func(one *Problem) bool { return one.Unknown })
+}
+
 // Run sends the batches that follow those of p, one after another. After each, it updates p and calls save.
 func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error {
 	n := 0
@@ -133,6 +140,7 @@ func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error
 		}
 		p.Tried, b.continuity = b.lastLine, make(map[string]relation.Continuity)
 		unchanged, problems, err := im.send(ctx, b, p.edit(n))
+		p.Partial = b.applied
 		if err != nil {
 			return err
 		} else if len(problems) > 0 {
@@ -142,6 +150,7 @@ func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error
 			return err
 		}
 		p.Batches, p.Rows, p.Unchanged, p.Line = n, p.Rows+b.rows, p.Unchanged+unchanged, b.lastLine
+		p.Partial = 0
 		if err := save(); err != nil {
 			return err
 		}
@@ -171,8 +180,10 @@ func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchange
 					e.Changes, lines = append(e.Changes, sent[i]), append(lines, sentLines[i])
 					continue
 				}
-				if len(o.Problems) > 0 && o.Problems[0].Split && sent[i].Rows > 1 {
-					same, refused, err := im.sendHalves(ctx, sent[i], sentLines[i], e, b.continuity)
+				if len(o.Problems) == 0 {
+					b.applied += sent[i].Rows
+				} else if o.Problems[0].Split && sent[i].Rows > 1 {
+					same, refused, err := im.sendHalves(ctx, sent[i], sentLines[i], e, b)
 					if err != nil {
 						return 0, nil, err
 					}
@@ -199,17 +210,19 @@ func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchange
 
 // sendHalves sends a change as two. The first half keeps the key and the batch number, so once it is applied, the object refuses the whole change, and a
 // rerun splits that in the same way. The second half must not replace that record, so it has another key, under which its position orders it.
-func (im *Import) sendHalves(ctx context.Context, c relation.Change, lines []int, e relation.Edit, continuity map[string]relation.Continuity) (int, Problems, error) {
+func (im *Import) sendHalves(ctx context.Context, c relation.Change, lines []int, e relation.Edit, whole *batch) (int, Problems, error) {
 	n := c.Rows / 2
 	head, rest := im.cut(c, n)
-	half := func(c relation.Change, lines []int, continuity map[string]relation.Continuity) *batch {
-		return &batch{changes: []relation.Change{c}, lines: [][]int{lines}, continuity: continuity}
+	sendHalf := func(c relation.Change, lines []int, continuity map[string]relation.Continuity, e relation.Edit) (int, Problems, error) {
+		half := &batch{changes: []relation.Change{c}, lines: [][]int{lines}, continuity: continuity}
+		defer func() { whole.applied += half.applied }()
+		return im.send(ctx, half, e)
 	}
-	first, problems, err := im.send(ctx, half(head, lines[:n], continuity), e)
+	first, problems, err := sendHalf(head, lines[:n], whole.continuity, e)
 	if err != nil || len(problems) > 0 {
 		return 0, problems, err
 	}
-	second, problems, err := im.send(ctx, half(rest, lines[n:], nil), relation.Edit{Key: e.Key + relation.SplitSuffix, Batch: e.Batch + uint64(n)})
+	second, problems, err := sendHalf(rest, lines[n:], nil, relation.Edit{Key: e.Key + relation.SplitSuffix, Batch: e.Batch + uint64(n)})
 	return first + second, problems, err
 }
 
@@ -234,6 +247,7 @@ type batch struct {
 	byObject              map[string]int
 	continuity            map[string]relation.Continuity // if it is not nil, send notes relation.Outcome.Continuity for each object
 	rows, bytes, lastLine int
+	applied               int // the rows for which send has got a confirmation
 }
 
 // batches ends with the first error.

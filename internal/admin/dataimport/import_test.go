@@ -169,3 +169,34 @@ func TestAnInterruptedImportAppliesEachRowOnceAndInOrder(t *testing.T) {
 		}
 	})
 }
+
+// refusingSink takes changes of at most two rows, and refuses those that begin with one ID.
+type refusingSink struct {
+	refused int64
+	applied int
+}
+
+func (s *refusingSink) Edit(_ context.Context, e relation.Edit) ([]relation.Outcome, error) {
+	outcomes, row := make([]relation.Outcome, len(e.Changes)), make([]relation.Value, len(posts.Columns))
+	for i, c := range e.Changes {
+		_, _ = relation.ReadRow(row, c.Cells)
+		if c.Rows > 2 || row[0].Int == s.refused {
+			outcomes[i].Problems = []relation.Problem{{Split: c.Rows > 2, Message: "refused"}}
+		} else {
+			s.applied += c.Rows
+		}
+	}
+	return outcomes, nil
+}
+
+func TestAStoppedImportCountsTheRowsOfItsLastBatch(t *testing.T) {
+	for refused, want := range map[int64]int{1: 5, 2: 2, 4: 4} { // a whole change, a first half, and a second half
+		sink, p := &refusingSink{refused: refused}, Progress{ID: "x"}
+		im := Import{Sink: sink, Table: posts, Mode: relation.Insert}
+		im.Rows = Text(strings.NewReader("object,id\na,1\nb,2\nb,3\nb,4\nb,5\nc,6\n"), posts, Options{})
+		problems, _ := errors.AsType[Problems](im.Run(t.Context(), &p, func() error { return nil }))
+		if !problems.Certain() || p.Rows != 0 || p.Partial != want || sink.applied != want {
+			t.Errorf("row %d is refused: %+v and %d problems, with %d rows applied; want %d", refused, p, len(problems), sink.applied, want)
+		}
+	}
+}

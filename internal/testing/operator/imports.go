@@ -168,6 +168,9 @@ func (r *run) runImport(in *input, flags ...string) bool {
 // adoptPartial checks an import that has stopped. The rows that it says it has imported must be there, and each other row is either old or new.
 func (r *run) adoptPartial(in *input, result Result, whole world) {
 	done := r.expect(result, result.Code, `(\d+) rows? imported`)[0]
+	if strings.Contains(result.Errors, "the last batch") { // its rows need not be the next ones of the file
+		done -= r.expect(result, result.Code, `the last batch, .* stored (\d+) row`)[0]
+	}
 	time.Sleep(time.Second) // a batch may still be in flight
 	got, want := r.read(), r.now.clone()
 	for i, rec := range in.rows {
