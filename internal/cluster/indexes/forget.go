@@ -7,10 +7,12 @@ import (
 	"math"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-// Any reports whether the fleet has an index, as far as this node knows.
+// Any reports whether the fleet has an index or a shard of one, as far as this node knows.
 func (s *Service) Any() bool {
 	records := s.Catalog.Indexes()
 	for i := 0; records != nil && i < len(records.All); i++ {
@@ -18,7 +20,8 @@ func (s *Service) Any() bool {
 			return true
 		}
 	}
-	return false
+	c := s.Catalog.Load()
+	return c != nil && len(orphans(c, nil)) > 0
 }
 
 // Forget returns nil when no shard and no queue has a key of a row that was deleted or overwritten before the call. It asks every object of an indexed type.
@@ -39,7 +42,27 @@ func (s *Service) Forget(ctx context.Context) error {
 			return fmt.Errorf("global index %q of type %q: %w", x.Name, x.Type, err)
 		}
 	}
+	for _, g := range orphans(c, records.All) {
+		if err := s.forgetOrphan(ctx, g); err != nil && !errors.Is(err, group.ErrNoGroup) {
+			return fmt.Errorf("%s, a shard that no global index has: %w", g.Name, err)
+		}
+	}
 	return nil
+}
+
+// forgetOrphan returns nil when a shard without a layout has no keys. It has some if a recovered catalog has lost the record of its layout.
+// A young one is not removed, because a keeper may be about to record it.
+func (s *Service) forgetOrphan(ctx context.Context, g *catalog.Group) error {
+	if s.isAbandoned(g) {
+		return s.removeShard(ctx, g.Name)
+	}
+	ctx, cancel := s.Router.WithTimeout(ctx)
+	defer cancel()
+	has, err := shard.Describe.Call(ctx, routed{s.Router}, g.Name, shard.Question{Below: g.ID + 1, Limit: 1})
+	if err == nil && (has.Entries > 0 || len(has.Contests) > 0) {
+		return errors.New("it is not removed yet")
+	}
+	return err
 }
 
 func (s *Service) forget(ctx context.Context, x *globalindex.Index) error {

@@ -76,8 +76,17 @@ func (s *Service) removeOrphans(ctx context.Context) {
 	if err != nil {
 		return
 	}
+	for _, g := range orphans(c, records.All) {
+		if s.isAbandoned(g) {
+			_ = s.removeShard(ctx, g.Name) // the next look tries again
+		}
+	}
+}
+
+// orphans returns the shards that no layout of the indexes has.
+func orphans(c *catalog.Machine, indexes []*globalindex.Index) (all []*catalog.Group) {
 	used := make(map[string]bool)
-	for _, x := range records.All {
+	for _, x := range indexes {
 		for _, t := range targets(x) {
 			for n := range t.layout.Shards {
 				used[t.shardName(n)] = true
@@ -88,16 +97,21 @@ func (s *Service) removeOrphans(ctx context.Context) {
 		some := c.Groups(after, 1000)
 		for _, g := range some {
 			if after = g.Name; !strings.HasPrefix(g.Name, globalindex.ShardType) {
-				return
+				return all
 			}
-			if g.Type == globalindex.ShardType && !used[g.Name] && time.Duration(s.Router.Clock.Now().UnixNano()-g.Created) > orphanAge {
-				_ = s.removeShard(ctx, g.Name) // the next look tries again
+			if g.Type == globalindex.ShardType && !used[g.Name] {
+				all = append(all, g)
 			}
 		}
 		if len(some) == 0 {
-			return
+			return all
 		}
 	}
+}
+
+// isAbandoned reports whether an orphan is so old that no keeper will record a layout for it.
+func (s *Service) isAbandoned(orphan *catalog.Group) bool {
+	return time.Duration(s.Router.Clock.Now().UnixNano()-orphan.Created) > orphanAge
 }
 
 func (s *Service) removeShard(ctx context.Context, name string) error {
