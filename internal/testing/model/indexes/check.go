@@ -68,7 +68,7 @@ func (r *runner) keepsPromises(from, to int64, before, after *world) bool {
 func (r *runner) committed() map[*change]*version {
 	made := make(map[*change]*version)
 	for _, v := range r.versions[1:] {
-		if v.seen == 0 {
+		if v.seen == 0 || v.rerun {
 			continue
 		}
 		if made[v.change] != nil {

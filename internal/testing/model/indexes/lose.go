@@ -251,13 +251,17 @@ func (r *runner) restoreCopy() {
 	})
 }
 
-// restoreFleet makes a backup while keys move between objects, and restores it in a new fleet.
+// restoreFleet makes a backup while keys move between objects, and restores it in a new fleet. That fleet finishes the transactions that the backup
+// has caught in flight, perhaps with another outcome. So either there are none, or the restore counts as lasting until they are over.
 func (r *runner) restoreFleet() {
 	r.rest()
 	r.DelayBackups(time.Second)
+	transacts := r.tossUp()
+	r.onlyCommands = !transacts
 	wait := r.startCallers(allObjects, true, time.Second)
 	file := r.backUp(view.Selection{})
 	wait()
+	r.onlyCommands = false
 	r.DelayBackups(0)
 	r.rest()
 	r.reset(r.now(), removal, world{}, allObjects...)
@@ -267,7 +271,15 @@ func (r *runner) restoreFleet() {
 	if err := r.restore(file, view.RestoreOptions{}, r.Interrupts); err != nil {
 		r.fail("the restore of a fleet fails", "%v", err)
 	}
+	if transacts {
+		r.Wait(calmAfter)
+	}
 	r.survey()
+	for _, v := range r.versions[1:] {
+		if c := v.change.call; v.seen > began && c != nil && c.kind() != "command" {
+			v.rerun = true
+		}
+	}
 	r.reset(began, newFleet, r.present, allObjects...)
 	r.startCallers(allObjects, false, time.Second)()
 }

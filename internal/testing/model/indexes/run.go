@@ -84,9 +84,10 @@ type runner struct {
 	present world // as of the last survey
 	used    [objectCount]int64
 
-	forced   bool               // a recovery may have made duplicates
-	rewound  time.Time          // when the last rewind began
-	editable [objectCount]int64 // from when on no earlier edit can still be applied
+	forced       bool               // a recovery may have made duplicates
+	onlyCommands bool               // callers make no transactions or functions
+	rewound      time.Time          // when the last rewind began
+	editable     [objectCount]int64 // from when on no earlier edit can still be applied
 
 	calls  []*call
 	pages  []*page
@@ -199,9 +200,9 @@ func (c caller) callOnce(ctx context.Context, n Node) {
 	case kind < 30 && len(p.indexes()) > 0:
 		_ = c.list(ctx, n, p, c.anyPage(p), c.ready && c.chance(15))
 	case len(c.objects) == 0:
-	case kind < 40:
+	case kind < 40 && !c.onlyCommands:
 		_ = c.write(ctx, n, p, c.anyTransaction())
-	case kind < 55:
+	case kind < 55 && !c.onlyCommands:
 		_ = c.write(ctx, n, p, c.anyFunction(p))
 	default:
 		_ = c.write(ctx, n, p, c.anyCommand())

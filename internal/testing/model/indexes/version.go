@@ -64,6 +64,7 @@ type version struct {
 	edited  int       // the ID of the last edit of an operator that it has
 	refused []attempt // the duplicates that the command has swallowed, unless the object itself explains them
 	seen    int64     // when it was first known to be committed, or 0
+	rerun   bool      // a restored fleet has made it for a transaction of the former one
 }
 
 func (v *version) String() string {
