@@ -27,6 +27,8 @@ const (
 	inspectEvery, recountEvery = 10 * time.Second, time.Second
 	// A sweep for ended objects rests for at least sweepEvery, and sweepRest times as long as it has taken.
 	sweepEvery, sweepRest = 5 * time.Second, 20
+	// mostPerEntry limits that time for each entry. Beyond it, the sweep has not worked, but waited for a shard or an object that was down.
+	mostPerEntry = time.Millisecond
 	// orphanAge is the age from which a shard that no layout has is removed. A keeper creates shards before it records their layout.
 	orphanAge = 2 * time.Minute
 )
@@ -264,7 +266,8 @@ func (k *keeper) sweepEnded(c *catalog.Machine, t target) {
 		defer k.sweeping.Unlock()
 		done, err := k.sweep(ctx, t, func(e *globalindex.Entry) bool { return outlived(c, e) })
 		now := k.Exec.Monotonic()
-		k.rests, k.failed = now+max(int64(sweepEvery), min(sweepRest*(now-began), int64(time.Hour))), err != nil || done.Unsettled > 0
+		worked := min(now-began, int64(done.Entries)*int64(mostPerEntry))
+		k.rests, k.failed = now+max(int64(sweepEvery), min(sweepRest*worked, int64(time.Hour))), err != nil || done.Unsettled > 0
 	})
 }
 
