@@ -38,6 +38,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/scrub"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
+	"github.com/raftfleet/raftfleet/internal/routing/detour"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -68,7 +69,7 @@ type Node struct {
 	store        store.Store
 	wal          *wal.Log
 	deaths       *crashloop.Folder // nil without a data folder
-	wire         rpc.Wire
+	wire         *detour.Wire
 	client       *rpc.Client
 	host         *engine.Host
 	peers        *peers.Peers

@@ -25,6 +25,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/poster"
 	"github.com/raftfleet/raftfleet/internal/node/serve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/routing/detour"
 	"github.com/raftfleet/raftfleet/internal/routing/failurerate"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -147,14 +148,18 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	return n, ctx.Err()
 }
 
-func (n *Node) openWire(open func(wire.Config) (rpc.Wire, error)) (err error) {
+func (n *Node) openWire(open func(wire.Config) (rpc.Wire, error)) error {
 	n.server = &serve.Server{Name: n.cfg.Name, Exec: n.exec, Ready: n.ready}
-	n.wire, err = open(wire.Config{
+	direct, err := open(wire.Config{
 		Fleet: n.bootstrap.Fleet, Node: n.id, Name: n.cfg.Name, Boot: n.boot, Starts: n.bootstrap.Starts, Gate: n.peers, Resolve: n.peers.Addr,
 		TLS: n.certificates.ForNodes(), SharedCertificate: n.cfg.SharedCertificate, NameOf: n.peers.Name, Handler: n.server, Logger: n.log,
 	})
+	if err != nil {
+		return err
+	}
+	n.wire = &detour.Wire{Wire: direct, Links: n.peers.Links}
 	n.client = &rpc.Client{Self: n.id, Serve: n.server.ServeRare, Wire: n.wire, Exec: n.exec}
-	return err
+	return nil
 }
 
 func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
@@ -172,7 +177,7 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 		}
 	}
 	n.host, err = parts.Host(engine.HostConfig{
-		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
+		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire.Wire, Links: n.peers.Links, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
 		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, Indexes: n.indexes, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.bootstrap.Guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, OnDirect: n.courier.Direct, Rows: n.rowOptions(parts),

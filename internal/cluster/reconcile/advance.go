@@ -282,7 +282,7 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 		r.reportSettled(ctx, l)
 		if l.target.provisional {
 			retry(stepRetry)
-		} else if p := l.target.preferred; p != 0 && p != r.ID && r.mayLead(p) {
+		} else if p := l.target.preferred; p != 0 && p != r.ID && r.mayLead(p) && !r.Health.Links().AvoidsAny(p) {
 			retry(preferredRetry)
 		} else if p != 0 && p != r.ID {
 			r.awaitPreferred(p)
@@ -396,7 +396,11 @@ func (r *Reconciler) isCurrent(l *ledGroup) bool {
 }
 
 func (r *Reconciler) nextStep(s *consensus.Status, t target) step {
-	return nextStep(s, t, r.ID, r.mayLead, r.Peers.Hears, r.nodeName)
+	mayLead := r.mayLead
+	if r.Health.ReachesAll(r.ID, &s.Config) && ids(t.voters)[s.ID] { // a leader that stays does not hand over to one at a broken link
+		mayLead = func(id ident.NodeID) bool { return r.mayLead(id) && r.Health.ReachesAll(id, &s.Config) }
+	}
+	return nextStep(s, t, r.ID, mayLead, r.Peers.Hears, r.nodeName)
 }
 
 // take carries out a step.

@@ -169,7 +169,7 @@ func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 		return
 	}
 	r.Exec.Background(func(ctx context.Context) {
-		due := func() bool { return r.mayLead(id) || r.drainWaitsFor(id) }
+		due := func() bool { return r.mayLead(id) && !r.Health.Links().AvoidsAny(id) || r.drainWaitsFor(id) }
 		for r.Exec.Sleep(ctx, preferredRetry) && active() && !due() {
 		}
 		r.awaited.Delete(id)

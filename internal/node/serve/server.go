@@ -22,6 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/scrub"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
+	"github.com/raftfleet/raftfleet/internal/routing/detour"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -47,6 +48,7 @@ type Parts struct {
 	Clock      *engine.Clock
 	Catalog    *catalog.Local
 	Router     *router.Router
+	Detours    *detour.Wire
 	Members    *replicastatus.Members
 	Control    *control.Control
 	Reconciler *reconcile.Reconciler
@@ -166,7 +168,7 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 			reply(answer(binary.LittleEndian.AppendUint64(nil, grant.Index), err))
 		})
 	case rpc.OpRelay:
-		s.Router.Relay(b, reply)
+		s.Detours.Relay(b, s.Exec.Now(), reply)
 	default:
 		s.serve(reply, rpc.TimeoutOf(b), func(ctx context.Context) ([]byte, error) { return s.ServeRare(ctx, from, b) })
 	}

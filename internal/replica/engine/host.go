@@ -28,6 +28,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
@@ -71,6 +72,8 @@ type HostConfig struct {
 	// OnDiskFailure is called once if the node's log or store fails. The host has stopped all members, and the process
 	// should end.
 	OnDiskFailure func(error)
+	// Links gets what the heartbeats show of the network. Default: a table of its own.
+	Links *links.Table
 	// OnSynced is called when another node reports how far its log is synced, see wal.Log.Synced. It must not block.
 	OnSynced func(node ident.NodeID, boot, synced uint64)
 	// BeforeSubmit is called before each batch goes to the log. Its error counts as one of wal.Log.Submit. It must not block.
@@ -201,6 +204,7 @@ func NewHost(c HostConfig) (*Host, error) {
 		}
 	}
 	h.Health.peers.Init(c.Node)
+	h.Health.links = cmp.Or(c.Links, links.New(c.Node))
 	h.members.Init(h.closed.Load, h.Directory.roster.list)
 	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}
 	h.calls = watchdog.New(watchdog.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())

@@ -42,7 +42,9 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	}
 	h.clock.RaiseCut(beat.Cut)
 	wasDeaf := beat.Unheard && h.peers.Of(from).Deaf
-	known, returned, restarted := h.peers.Receive(from, boot, &beat, whole, h.exec.Monotonic())
+	now := h.exec.Monotonic()
+	known, returned, restarted := h.peers.Receive(from, boot, &beat, whole, now)
+	h.links.Receive(from, boot, liveness.AboutLinks(payload), now)
 	if !known && len(payload) > 0 && h.mayBeHeard() {
 		// A member there knows this node, but none here knows that one: it was just added, for example. An empty heartbeat is not answered.
 		h.config.Transport.SendHeartbeat(from, nil)
@@ -67,6 +69,7 @@ func (h *Health) Connected(node ident.NodeID, boot uint64) { h.Heartbeat(node, b
 func (h *Host) SendHeartbeats() {
 	wall, now := h.exec.Now().UnixNano(), h.exec.Monotonic() // together: a pause between them would shift the groups' time
 	round := h.Health.peers.Check(now, &h.Clock.agreed)
+	h.Health.checkLinks(now, &round)
 	silent := round.Silent
 	if round.DownChanged {
 		for _, l := range h.loops {
@@ -78,18 +81,14 @@ func (h *Host) SendHeartbeats() {
 	cause, own := h.Health.judgeSpeed(now, round.Vitals)
 	if h.Health.mayBeHeard() {
 		heartbeat := liveness.Heartbeat{Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(), RefusesLoads: h.Health.RefusesLoads(h.node), Rules: h.config.Rules, Cut: h.Clock.Cut(), Cause: cause, Vitals: own}
-		toHeard := heartbeat.Encode()
-		heartbeat.Unheard = true
 		for _, n := range round.All {
-			if slices.Contains(round.Down, n) {
-				h.config.Transport.SendHeartbeat(n, heartbeat.Encode())
-			} else {
-				h.config.Transport.SendHeartbeat(n, toHeard)
-			}
+			heartbeat.Unheard = slices.Contains(round.Down, n)
+			h.config.Transport.SendHeartbeat(n, h.Health.links.AppendReport(heartbeat.Encode(), n, now))
 		}
 	}
 	h.Maintenance.relieveDisk()
 	h.Lifecycle.stepBack()
+	h.Lifecycle.leaveBrokenLinks()
 	if len(silent) > 0 {
 		h.Health.behind.LookAgain()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/snapshotlimit"
@@ -33,6 +34,7 @@ type Health struct {
 	*shared
 	clock   *Clock
 	peers   liveness.Peers
+	links   *links.Table
 	gone    func(node uint64) bool // peers.Gone, bound once for all members
 	behind  liveness.Behind
 	speed   liveness.Speed

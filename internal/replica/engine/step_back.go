@@ -31,6 +31,11 @@ func (h *Lifecycle) stepBack() {
 		each = h.eachAwakeLeader
 		leave = func(m *member) bool { return m.handover.LeaveSlowNode(m.core, able, m.builds(), h.exec.Monotonic()) }
 	}
+	h.transferSome(each, leave)
+}
+
+// transferSome calls leave for the leaders that each visits, until maxTransfers are in progress. leave reports whether it has started one.
+func (h *Lifecycle) transferSome(each func(func(*member)), leave func(*member) bool) {
 	var transfers atomic.Int32
 	each(func(m *member) {
 		switch {

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -19,6 +20,8 @@ type Peers struct {
 	Self    ident.NodeID
 	Catalog *catalog.Local
 	Exec    scheduler.Exec
+	// Links has what heartbeats show of the network. The host keeps it up to date.
+	Links *links.Table
 	// Gossip is set by Start.
 	Gossip Gossip
 	// Changes is raised when gossip reports a change.
@@ -45,12 +48,12 @@ const HearWithin = 10 * time.Second
 
 // New returns a Peers that knows only the catalog until Start is called.
 func New(self ident.NodeID, c *catalog.Local, x scheduler.Exec) *Peers {
-	return &Peers{Self: self, Catalog: c, Exec: x, started: make(chan struct{})}
+	return &Peers{Self: self, Catalog: c, Exec: x, Links: links.New(self), started: make(chan struct{})}
 }
 
 // Start must be called once, when gossip has started.
 func (p *Peers) Start(g Gossip) {
-	p.Gossip, p.Started = withoutRefused{g, p}, p.Exec.Now()
+	p.Gossip, p.Started = withoutRefused{withVouched{g, p.Links}, p}, p.Exec.Now()
 	close(p.started)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/routing/detour"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -27,7 +28,7 @@ func (r *Router) ask(ctx context.Context, route cache.Route, request []byte, dea
 	a := r.askNode(ctx, route.Leader, request, deadline)
 	if errors.Is(a.err, wire.ErrNotSent) {
 		if through := r.relayFor(route.Leader); through != 0 {
-			return r.askNode(ctx, through, appendRelay(route.Leader, request), deadline)
+			return r.askNode(ctx, through, detour.Wrap(route.Leader, request), deadline)
 		}
 	}
 	return a

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
+	"github.com/raftfleet/raftfleet/internal/routing/detour"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -43,7 +44,7 @@ func (r *Router) forwardQuery(ctx context.Context, route cache.Route, query []by
 	a := q.ask(ctx, route.Leader, request)
 	if errors.Is(a.err, wire.ErrNotSent) {
 		if through := r.relayFor(route.Leader); through != 0 {
-			return q.ask(ctx, through, appendRelay(route.Leader, request))
+			return q.ask(ctx, through, detour.Wrap(route.Leader, request))
 		}
 	}
 	return a
@@ -98,7 +99,7 @@ func (q *forwardedQuery) await(ctx context.Context, w *waiter) error {
 func (q *forwardedQuery) cancel(node ident.NodeID) {
 	request := rpc.AppendCancelQuery(nil, q.ticket)
 	if node != q.route.Leader {
-		request = appendRelay(q.route.Leader, request)
+		request = detour.Wrap(q.route.Leader, request)
 	}
 	q.router.Wire.CallAsync(node, request, q.router.Exec.Now().Add(attemptTimeout), func([]byte, error) {})
 }

@@ -1,0 +1,164 @@
+package links
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+)
+
+const beat = 200 * time.Millisecond
+
+// A network has the tables of nodes 1 to 3, and carries their heartbeats.
+type network struct {
+	tables [4]*Table
+	now    time.Duration
+	heard  [4][4]time.Duration // by receiver and sender
+}
+
+func whole(from, to ident.NodeID) time.Duration { return time.Duration(from+to) * 5 * time.Millisecond }
+
+func without(a, b ident.NodeID) func(from, to ident.NodeID) time.Duration {
+	return func(from, to ident.NodeID) time.Duration {
+		if from == a && to == b || from == b && to == a {
+			return 0
+		}
+		return whole(from, to)
+	}
+}
+
+func newNetwork() *network {
+	n := &network{tables: [4]*Table{nil, New(1), New(2), New(3)}}
+	n.run(10*time.Second, whole)
+	return n
+}
+
+func othersOf(node ident.NodeID) []ident.NodeID {
+	return slices.DeleteFunc([]ident.NodeID{1, 2, 3}, func(o ident.NodeID) bool { return o == node })
+}
+
+// run passes time. delay returns how long a heartbeat takes, or 0 if it is lost.
+func (n *network) run(d time.Duration, delay func(from, to ident.NodeID) time.Duration) {
+	for end := n.now + d; n.now < end; {
+		n.now += beat
+		var arrivals []func()
+		for from := ident.NodeID(1); from <= 3; from++ {
+			down := slices.DeleteFunc(othersOf(from), func(o ident.NodeID) bool { return n.now-n.heard[from][o] <= time.Second })
+			n.tables[from].Check(int64(n.now), othersOf(from), down)
+			for _, to := range othersOf(from) {
+				if took, b := delay(from, to), n.tables[from].AppendReport(nil, to, int64(n.now)); took > 0 {
+					arrivals = append(arrivals, func() {
+						n.heard[to][from] = n.now
+						n.tables[to].Receive(from, 1, b, int64(n.now+took))
+					})
+				}
+			}
+		}
+		for _, arrive := range arrivals {
+			arrive()
+		}
+	}
+}
+
+func (n *network) link(from, to ident.NodeID) Link {
+	l, _ := n.tables[from].View().To(to)
+	return l
+}
+
+func TestHeartbeatsShowRoundTrips(t *testing.T) {
+	n := newNetwork()
+	if got, want := n.link(1, 3), (Link{Node: 3, RoundTrip: 40 * time.Millisecond}); got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+}
+
+func TestABrokenLinkIsRelayedAtOnceAndAvoidedLater(t *testing.T) {
+	n := newNetwork()
+	n.run(2*time.Second, without(1, 3))
+	if l := n.link(1, 3); !l.Silent || l.Relay != 2 || l.Avoided || !n.tables[1].View().Vouches(3) || !n.tables[2].View().Vouches(3) {
+		t.Fatalf("after 2 s: %+v", l)
+	}
+	n.run(5*time.Second, without(1, 3))
+	if v := n.tables[2].View(); !v.Avoids(3, 1) || v.AvoidsAny(2) || v.Relay(1) != 0 {
+		t.Fatalf("the third node sees %+v", v)
+	}
+	n.run(10*time.Second, whole)
+	if l := n.link(3, 1); l.IsBad() || l.Relay != 2 || !l.Avoided {
+		t.Fatalf("soon after the repair: %+v", l)
+	}
+	n.run(25*time.Second, whole)
+	if l := n.link(3, 1); l.Relay != 0 || n.tables[2].View().AvoidsAny(1) {
+		t.Fatalf("long after the repair: %+v", l)
+	}
+}
+
+func TestALinkThatFailsInOneDirectionIsRelayedInBoth(t *testing.T) {
+	n := newNetwork()
+	n.run(3*time.Second, func(from, to ident.NodeID) time.Duration {
+		if from == 1 && to == 3 {
+			return 0
+		}
+		return whole(from, to)
+	})
+	if there, back := n.link(1, 3), n.link(3, 1); !there.Unheard || !back.Silent || there.Relay != 2 || back.Relay != 2 {
+		t.Errorf("%+v and %+v", there, back)
+	}
+}
+
+func TestNobodyVouchesForANodeThatIsDown(t *testing.T) {
+	n := newNetwork()
+	n.run(2*time.Second, func(from, to ident.NodeID) time.Duration {
+		if from == 3 || to == 3 {
+			return 0
+		}
+		return whole(from, to)
+	})
+	if v := n.tables[1].View(); v.Vouches(3) || v.Relay(3) != 0 || v.AvoidsAny(3) {
+		t.Errorf("%+v", v)
+	}
+}
+
+func TestALinkThatFlapsIsAvoidedAlmostAllTheTime(t *testing.T) {
+	for _, up := range []time.Duration{3 * time.Second, 40 * time.Second} {
+		n, changes := newNetwork(), 0
+		for was := false; n.now < 20*time.Minute; {
+			delay := whole
+			if n.now%(up+7*time.Second) >= up {
+				delay = without(1, 3)
+			}
+			if n.run(beat, delay); n.link(1, 3).Avoided != was {
+				was, changes = !was, changes+1
+			}
+		}
+		if changes == 0 || changes > 7 {
+			t.Errorf("a link that works for %v at a time has changed %d times", up, changes)
+		}
+	}
+}
+
+func TestLateHeartbeatsMakeALinkLossy(t *testing.T) {
+	n := newNetwork()
+	n.run(30*time.Second, func(from, to ident.NodeID) time.Duration {
+		if from == 1 && to == 3 && n.now%time.Second == 0 {
+			return 190 * time.Millisecond
+		}
+		return whole(from, to)
+	})
+	if l := n.link(1, 3); !l.Lossy || l.Relay != 2 || n.link(1, 2).IsBad() {
+		t.Fatalf("%+v", l)
+	}
+	if n.run(30*time.Second, whole); n.link(1, 3).Lossy {
+		t.Error("the link is still lossy")
+	}
+}
+
+func FuzzReport(f *testing.F) {
+	f.Add((&report{sent: 1, echo: 2, held: 3, troubles: []trouble{{7, silent}}, reaches: []ident.NodeID{9}}).append(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r, ok := readReport(b)
+		if again := r.append(nil); ok && max(len(r.troubles), len(r.reaches)) <= maxListed && !slices.Equal(again, b[:len(again)]) {
+			t.Errorf("%x is written back as %x", b, again)
+		}
+	})
+}

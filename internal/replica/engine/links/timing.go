@@ -1,0 +1,86 @@
+package links
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// TCP repeats a lost packet after at least 200 ms. So a link that loses packets shows in heartbeats that are late by about that much.
+const (
+	lateBy = 150 * time.Millisecond
+	// A link is lossy from lossyFrom late heartbeats among the last 128, until there are at most lossyUntil.
+	lossyFrom, lossyUntil = 10, 3
+)
+
+// roundTrips has the measurements of one link.
+type roundTrips struct {
+	recent [16]time.Duration // a ring
+	count  int
+	late   [2]uint64 // a bit for each of the last 128
+	lossy  bool
+}
+
+// add takes a measurement. If one of the nodes was busy, a delay does not count against the link.
+func (r *roundTrips) add(took time.Duration, busy bool) {
+	r.late[1], r.late[0] = r.late[1]<<1|r.late[0]>>63, r.late[0]<<1
+	if r.count > 0 && !busy && took > slices.Min(r.known())+lateBy {
+		r.late[0] |= 1
+	}
+	r.recent[r.count%len(r.recent)] = took
+	r.count++
+	r.lossy = r.lateCount() >= lossyFrom || r.lossy && r.lateCount() > lossyUntil
+}
+
+func (r *roundTrips) known() []time.Duration { return r.recent[:min(r.count, len(r.recent))] }
+
+func (r *roundTrips) lateCount() int {
+	return bits.OnesCount64(r.late[0]) + bits.OnesCount64(r.late[1])
+}
+
+// median returns 0 without a measurement.
+func (r *roundTrips) median() time.Duration {
+	if r.count == 0 {
+		return 0
+	}
+	recent := r.recent
+	sorted := recent[:len(r.known())]
+	slices.Sort(sorted)
+	return sorted[(len(sorted)-1)/2]
+}
+
+// A link is avoided once it has been broken for a while, and until it has been whole for much longer. So one that flaps stays avoided.
+const (
+	// avoidAfter is longer than nodes disagree about one that has died, or has just returned. Short breaks add up, and fade at 1/fadeRatio of that speed.
+	avoidAfter = 4 * time.Second
+	fadeRatio  = 4
+	// The time for which a link must be whole doubles if it is avoided again within relapseWithin.
+	firstHealTime, maxHealTime = 30 * time.Second, 8 * time.Minute
+	relapseWithin              = 10 * time.Minute
+)
+
+// A damper decides whether a link is avoided.
+type damper struct {
+	avoided   bool
+	brokenFor time.Duration // lately, while it is not avoided
+	healTime  time.Duration // 0 until it has been avoided
+	since     time.Duration // its last break while it was avoided
+}
+
+func (d *damper) pass(elapsed time.Duration, broken bool) {
+	d.since += elapsed
+	switch {
+	case d.avoided && broken:
+		d.since = 0
+	case d.avoided:
+		d.avoided = d.since < d.healTime
+	case !broken:
+		d.brokenFor = max(d.brokenFor-elapsed/fadeRatio, 0)
+	case d.brokenFor+elapsed < avoidAfter:
+		d.brokenFor += elapsed
+	case d.healTime != 0 && d.since < d.healTime+relapseWithin:
+		*d = damper{avoided: true, healTime: min(2*d.healTime, maxHealTime)}
+	default:
+		*d = damper{avoided: true, healTime: firstHealTime}
+	}
+}

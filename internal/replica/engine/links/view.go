@@ -1,0 +1,82 @@
+package links
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+)
+
+// A Link is the state of the network between this node and a peer.
+type Link struct {
+	Node      ident.NodeID
+	RoundTrip time.Duration // the median of the last heartbeats; 0 if it is unknown, as for a node of release 5
+	Silent    bool          // this node does not hear the peer
+	Unheard   bool          // it does, but the peer does not hear this node
+	Lossy     bool          // many heartbeats are late, although neither node is busy
+	BadFor    time.Duration // since when one of those three has been true
+	// Avoided says that the link has been broken lately for some seconds, so leaders keep away from its ends.
+	Avoided bool
+	// Relay is the node that calls go through, or 0 if they go directly.
+	Relay ident.NodeID
+}
+
+// IsBad reports whether the link fails now. Without a Relay, the peer may be down, or this node may be cut off.
+func (l Link) IsBad() bool { return l.Silent || l.Unheard || l.Lossy }
+
+// A View has the links at one moment. It never changes.
+type View struct {
+	links    []Link // by node
+	troubled map[ident.NodeID]bool
+	avoided  map[[2]ident.NodeID]bool // by both ends in either order, and by each end alone
+}
+
+// note adds what a node says of its links.
+func (v *View) note(from ident.NodeID, troubles []trouble) {
+	for _, t := range troubles {
+		if v.troubled == nil {
+			v.troubled, v.avoided = make(map[ident.NodeID]bool), make(map[[2]ident.NodeID]bool)
+		}
+		if v.troubled[t.node] = true; t.is&avoided != 0 {
+			for _, ends := range [...][2]ident.NodeID{{from, t.node}, {t.node, from}, {from}, {t.node}} {
+				v.avoided[ends] = true
+			}
+		}
+	}
+}
+
+// All returns the links in the order of their nodes. The caller must not change them.
+func (v *View) All() []Link { return v.links }
+
+// To returns the link to a node, and whether that is a peer.
+func (v *View) To(node ident.NodeID) (Link, bool) {
+	if i, found := slices.BinarySearchFunc(v.links, node, func(l Link, node ident.NodeID) int { return cmp.Compare(l.Node, node) }); found {
+		return v.links[i], true
+	}
+	return Link{}, false
+}
+
+// Relay returns the node through which calls to another node should go, or 0.
+func (v *View) Relay(to ident.NodeID) ident.NodeID {
+	if !v.troubled[to] {
+		return 0
+	}
+	l, _ := v.To(to)
+	return l.Relay
+}
+
+// Vouches reports whether a node runs although a link to it is broken. Gossip cannot tell: its probes through third nodes time out across regions.
+func (v *View) Vouches(node ident.NodeID) bool {
+	if !v.troubled[node] {
+		return false
+	}
+	l, known := v.To(node)
+	return known && (l.Relay != 0 || !l.Silent)
+}
+
+// AvoidsAny reports whether any link of a node is avoided.
+func (v *View) AvoidsAny(node ident.NodeID) bool { return v.avoided[[2]ident.NodeID{node}] }
+
+// Avoids reports whether the link between any two nodes is avoided.
+func (v *View) Avoids(a, b ident.NodeID) bool { return v.avoided[[2]ident.NodeID{a, b}] }
