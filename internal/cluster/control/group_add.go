@@ -188,7 +188,8 @@ type placer struct {
 	nodes    []placement.Node // all that are registered
 	hears    func(ident.NodeID) bool
 	slow     func(ident.NodeID) bool
-	short    func(ident.NodeID) bool // of memory; nil if that does not count
+	avoids   func(a, b ident.NodeID) bool // their link is broken
+	short    func(ident.NodeID) bool      // of memory; nil if that does not count
 	census   placement.Census
 	policy   placement.Policy
 	names    catalog.Names
@@ -199,6 +200,7 @@ type placer struct {
 func (ctl *Groups) newPlacer(c *catalog.Machine) *placer {
 	return &placer{
 		nodes: planner.Nodes(c, ctl.limits, ctl.Clock.Now()), hears: ctl.Peers.Hears, slow: ctl.Health.Slow, census: planner.Census(c), policy: planner.Policy(c, ctl.limits), names: catalog.NamesOf(c.Nodes()),
+		avoids: ctl.Health.Links().Avoids,
 	}
 }
 
@@ -263,13 +265,19 @@ func (p *placer) place(name, typeName string, replicas int, l catalog.Labels) ([
 	return t.Members, t.Leader, nil
 }
 
-// firstLeader returns the leader of a target. If that node is slow, it returns the member that leads least among those that are not.
+// firstLeader returns the leader of a target. If that node is slow or has a broken link to another member, it returns the member that leads least among
+// those that are well. Otherwise the first calls would wait for a transfer.
 func (p *placer) firstLeader(t placement.Target) ident.NodeID {
-	if !p.slow(t.Leader) {
+	isCut := func(node ident.NodeID) bool {
+		return slices.ContainsFunc(t.Members, func(other ident.NodeID) bool { return p.avoids(node, other) })
+	}
+	if !p.slow(t.Leader) && !isCut(t.Leader) {
 		return t.Leader
 	}
 	well := slices.DeleteFunc(slices.Clone(t.Members), p.slow)
-	if len(well) == 0 {
+	if whole := slices.DeleteFunc(slices.Clone(well), isCut); len(whole) > 0 {
+		well = whole
+	} else if len(well) == 0 || !p.slow(t.Leader) {
 		return t.Leader
 	}
 	return slices.MinFunc(well, func(a, b ident.NodeID) int { return cmp.Compare(p.census.Leaders[a], p.census.Leaders[b]) })

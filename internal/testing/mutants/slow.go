@@ -19,7 +19,7 @@ var slowMutants = []Mutant{
 	},
 	{
 		Name: "slow-node-leads-new-groups", Hazard: 250, File: "internal/cluster/control/group_add.go", Level: ByTest,
-		Old: "if !p.slow(t.Leader) {", New: "if true {",
+		Old: "if !p.slow(t.Leader) && !isCut(t.Leader) {", New: "if !isCut(t.Leader) {",
 		Why: noSlowDisks, CaughtBy: slowDiskStory,
 	},
 	{

@@ -148,10 +148,11 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 		if bad {
 			v.links[i].BadFor = time.Duration(now - p.badSince)
 		}
-		if bad || p.avoided {
+		relayed := bad || p.avoided || p.wary > 0
+		if relayed {
 			v.links[i].Relay = t.nearest(relays[node], node)
 		}
-		if is := flagIf(p.silent, silent) | flagIf(p.trips.lossy, lossy) | flagIf(p.avoided, avoided); is != 0 || bad {
+		if is := flagIf(p.silent, silent) | flagIf(p.trips.lossy, lossy) | flagIf(p.avoided, avoided); is != 0 || relayed {
 			t.troubles = append(t.troubles, trouble{node, is})
 		}
 		if !p.silent {

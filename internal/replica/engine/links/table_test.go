@@ -106,6 +106,27 @@ func TestALinkThatFailsInOneDirectionIsRelayedInBoth(t *testing.T) {
 	}
 }
 
+func TestCallsStayOnTheirRelayAfterAShortBreak(t *testing.T) {
+	n := newNetwork()
+	n.run(3*time.Second, without(1, 3))
+	n.run(15*time.Second, whole)
+	if l := n.link(1, 3); l.IsBad() || l.Avoided || n.tables[1].View().Relay(3) != 2 {
+		t.Fatalf("soon after the break: %+v", l)
+	}
+	if n.run(10*time.Second, whole); n.link(1, 3).Relay != 0 {
+		t.Fatalf("long after the break: %+v", n.link(1, 3))
+	}
+}
+
+func TestASecondShortBreakIsAvoidedAtOnce(t *testing.T) {
+	n := newNetwork()
+	n.run(3*time.Second, without(1, 3))
+	n.run(15*time.Second, whole)
+	if n.run(2*time.Second, without(1, 3)); !n.link(1, 3).Avoided {
+		t.Errorf("%+v", n.link(1, 3))
+	}
+}
+
 func TestNobodyVouchesForANodeThatIsDown(t *testing.T) {
 	n := newNetwork()
 	n.run(2*time.Second, func(from, to ident.NodeID) time.Duration {

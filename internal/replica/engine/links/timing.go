@@ -54,6 +54,9 @@ const (
 	// avoidAfter is longer than nodes disagree about one that has died, or has just returned. Short breaks add up, and fade at 1/fadeRatio of that speed.
 	avoidAfter = 4 * time.Second
 	fadeRatio  = 4
+	// Each break makes direct calls hang for seconds, however short it is. So once the breaks add up to waryAfter, calls stay on their relay for waryFor.
+	// If the link works for waryAfter and then breaks again within that time, it is avoided at once.
+	waryAfter, waryFor = time.Second, 20 * time.Second
 	// The time for which a link must be whole doubles if it is avoided again within relapseWithin.
 	firstHealTime, maxHealTime = 30 * time.Second, 8 * time.Minute
 	relapseWithin              = 10 * time.Minute
@@ -63,12 +66,13 @@ const (
 type damper struct {
 	avoided   bool
 	brokenFor time.Duration // lately, while it is not avoided
+	wary      time.Duration // for how much longer calls are relayed, although it is not avoided
 	healTime  time.Duration // 0 until it has been avoided
 	since     time.Duration // its last break while it was avoided
 }
 
 func (d *damper) pass(elapsed time.Duration, broken bool) {
-	d.since += elapsed
+	d.since, d.wary = d.since+elapsed, max(d.wary-elapsed, 0)
 	switch {
 	case d.avoided && broken:
 		d.since = 0
@@ -76,8 +80,10 @@ func (d *damper) pass(elapsed time.Duration, broken bool) {
 		d.avoided = d.since < d.healTime
 	case !broken:
 		d.brokenFor = max(d.brokenFor-elapsed/fadeRatio, 0)
-	case d.brokenFor+elapsed < avoidAfter:
-		d.brokenFor += elapsed
+	case d.brokenFor+elapsed < avoidAfter && (d.wary == 0 || d.wary > waryFor-waryAfter):
+		if d.brokenFor += elapsed; d.brokenFor >= waryAfter {
+			d.wary = waryFor
+		}
 	case d.healTime != 0 && d.since < d.healTime+relapseWithin:
 		*d = damper{avoided: true, healTime: min(2*d.healTime, maxHealTime)}
 	default:
