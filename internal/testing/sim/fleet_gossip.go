@@ -66,6 +66,9 @@ func (g *fleetGossip) round() {
 			continue
 		case f.has(Lie) && s != nil && f.random.IntN(60) == 0:
 			changed = g.lie(s, o) || changed
+		case s != nil && s.member.Alive && f.isRumoredDead(o) && f.chance(20):
+			g.lose(s)
+			s.lieEnd, changed = f.now+f.about(2*time.Second), true
 		case heard && f.chance(70):
 			changed = g.hear(o) || changed
 		case !heard && s != nil && s.member.Alive:

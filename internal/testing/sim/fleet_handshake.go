@@ -15,6 +15,21 @@ type handshake struct {
 	over  bool
 	err   error // why it was refused or failed
 	again int64 // when the next one may begin then
+
+	// These are only set in a plan with tcp.
+	down        error // of the handshake before it
+	silentSince int64
+	written     []writtenCall
+}
+
+func (h *handshake) isOpen() bool { return h.over && h.err == nil }
+
+// refusal returns why nothing can be sent or queued now, or nil.
+func (h *handshake) refusal() error {
+	if h.over {
+		return h.err
+	}
+	return h.down
 }
 
 // mostHandshake is how long a handshake may take, like the real DialTimeout.
@@ -30,7 +45,10 @@ func (t *fleetWire) shaken(peer *machine) *handshake {
 	if h != nil && h.with == peer.wire && (!h.over || h.err == nil && peer.wire.takes(t) || h.err != nil && f.now < h.again) {
 		return h
 	}
-	h = &handshake{with: peer.wire}
+	before := h
+	if h = (&handshake{with: peer.wire}); before != nil && f.plan.tcp {
+		h.down = before.err
+	}
 	t.shakes[peer] = h
 	t.n.process.Go(func() {
 		h.err = t.shake(peer, h.with)
@@ -51,6 +69,11 @@ func (t *fleetWire) takes(other *fleetWire) bool { return t.taken[other.n.id] ==
 func (t *fleetWire) shake(peer *machine, with *fleetWire) error {
 	ctx, cancel := scheduler.WithTimeout(context.Background(), t.n.process, mostHandshake)
 	defer cancel()
+	cut := func() bool { return t.m.f.plan.tcp && !t.m.f.linked(t.n, peer.node) }
+	if cut() {
+		_ = scheduler.Sleep(ctx, t.n.process, connectTimeout) // ctx lasts longer
+		return errLost
+	}
 	own, other := t.config.Starts, with.config.Starts
 	recall := own.Recall(peer.node.id)
 	var theirs wire.Recall
@@ -76,7 +99,7 @@ func (t *fleetWire) shake(peer *machine, with *fleetWire) error {
 		case verdict == nil && errors.Is(refused, wire.ErrIdentity):
 			other.Refused(t.n.id, refused.Error())
 		}
-	}) {
+	}) || cut() {
 		return errLost
 	}
 	if refused != nil {

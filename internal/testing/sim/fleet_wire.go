@@ -50,7 +50,6 @@ func (a simAddr) String() string { return string(a) }
 func (t *fleetWire) Start() error              { t.started = true; return nil }
 func (t *fleetWire) SetFleet(id ident.FleetID) { t.fleet = id }
 func (t *fleetWire) Addr() net.Addr            { return simAddr(t.m.wireAddr()) }
-func (t *fleetWire) Peers() []wire.PeerStatus  { return nil }
 func (t *fleetWire) Close() error              { t.started = false; return nil }
 func (t *fleetWire) failed(to ident.NodeID, outcome, cause error) error {
 	return &wire.CallError{Node: to, Outcome: outcome, Cause: cause}
@@ -83,9 +82,9 @@ func (t *fleetWire) Send(to ident.NodeID, encode func([]byte) []byte) error {
 		}
 		return nil // the failure has not been noticed yet
 	}
-	if h := t.shaken(peer); !h.over || h.err != nil {
-		if h.err != nil {
-			return t.failed(to, wire.ErrNotSent, h.err)
+	if h := t.shaken(peer); !h.isOpen() {
+		if err := h.refusal(); err != nil {
+			return t.failed(to, wire.ErrNotSent, err)
 		}
 		return nil // the real wire queues messages meanwhile; the engine sends this one again
 	}
@@ -95,7 +94,7 @@ func (t *fleetWire) Send(to ident.NodeID, encode func([]byte) []byte) error {
 // SendHeartbeat implements engine.Transport.
 func (t *fleetWire) SendHeartbeat(to ident.NodeID, payload []byte) {
 	if peer, err := t.peer(to); err == nil {
-		if h := t.shaken(peer); h.over && h.err == nil {
+		if t.shaken(peer).isOpen() {
 			t.transport.SendHeartbeat(to, payload)
 		}
 	}
@@ -136,7 +135,10 @@ func (t *fleetWire) CallAsync(to ident.NodeID, body []byte, deadline time.Time, 
 		return
 	}
 	if peer != nil {
-		if h := t.shaken(peer); !h.over || h.err != nil {
+		if h := t.shaken(peer); f.plan.tcp && h.refusal() != nil {
+			done(nil, t.failed(to, wire.ErrNotSent, h.refusal()))
+			return
+		} else if !h.isOpen() {
 			t.n.process.Go(func() {
 				t.n.process.Park(func() bool { return h.over })
 				if h.err != nil {
@@ -179,6 +181,11 @@ func (t *fleetWire) CallAsync(to ident.NodeID, body []byte, deadline time.Time, 
 	if peer != nil {
 		at, ok = f.arrival(t.n, peer.node)
 	}
+	if peer != nil && f.plan.tcp {
+		if t.shakes[peer].wrote(writtenCall{&ended, lost(errLost)}); !ok {
+			return // it hangs until the connection is closed
+		}
+	}
 	if !ok {
 		if f.chance(50) {
 			noticed = f.about(time.Second)
@@ -211,7 +218,7 @@ func (t *fleetWire) answer(to *node, end func([]byte, error), lost func(error) f
 		b = append([]byte(nil), b...)
 		if at, ok := f.arrival(t.n, to); ok {
 			f.at(at, to, func() { end(b, nil) })
-		} else {
+		} else if !f.plan.tcp {
 			f.at(f.now+f.about(2*time.Second), to, lost(errLost))
 		}
 	}

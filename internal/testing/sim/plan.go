@@ -64,6 +64,7 @@ type Plan struct {
 	trueClocks              bool          // nodes start with the true time
 	caseErases              bool          // the case of a model asks for erases, and checks them itself
 	slowDisks               bool          // see fleetRun.slowDisks; no seed draws it
+	tcp                     bool          // connections hang and close as real ones do, see breakLink; no seed draws it
 	oneMove                 bool          // an operator allows one move at a time from the beginning
 	operates                bool          // it ends with fleetRun.operate, whatever its seed
 	rivals                  bool          // two operators recover each lost catalog, not only some
