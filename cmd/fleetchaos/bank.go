@@ -12,6 +12,7 @@ import (
 	"time"
 
 	remote "github.com/raftfleet/raftfleet/fleet/client"
+	"github.com/raftfleet/raftfleet/internal/daemon/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/bank"
 )
 
@@ -22,16 +23,21 @@ const (
 	bankPause = 20 * time.Millisecond
 )
 
-// runBank runs the calls of package bank through package client until the faults are over, and checks them.
-func (r *chaos) runBank() {
+// remoteClient returns a client that calls only the given nodes. No fault of the network comes between it and them.
+func remoteClient(nodes ...*localfleet.Node) (*remote.Client, error) {
 	var addresses []string
-	for _, n := range r.nodes {
+	for _, n := range nodes {
 		addresses = append(addresses, n.AdminAddr)
 	}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		return r.nodes[slices.Index(addresses, address)].Host.Dial(ctx, network, address)
+		return nodes[slices.Index(addresses, address)].Host.Dial(ctx, network, address)
 	}
-	through, err := remote.New(remote.Config{Addresses: addresses, CallTimeout: callTimeout, Dial: dial})
+	return remote.New(remote.Config{Addresses: addresses, CallTimeout: callTimeout, Dial: dial})
+}
+
+// runBank runs the calls of package bank through package client until the faults are over, and checks them.
+func (r *chaos) runBank() {
+	through, err := remoteClient(r.nodes...)
 	if err != nil {
 		r.violation(fmt.Sprintf("the bank has no client: %v", err), "")
 		return

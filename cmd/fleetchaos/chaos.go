@@ -96,8 +96,12 @@ func run(ctx context.Context, s *settings, errs io.Writer) (_ *report, err error
 	}
 	starting, cancel := context.WithTimeout(ctx, repairLimit)
 	defer cancel()
+	var flags []string
+	if s.soak {
+		flags = []string{"--vitals", s.sampleEvery().String()}
+	}
 	r.fleet, err = localfleet.Start(starting, localfleet.Config{
-		Binary: "/proc/self/exe", Dir: dir, Nodes: nodeCount, Zones: zoneCount, PurgeAfter: purgeAfter, DefaultTimeouts: true,
+		Binary: "/proc/self/exe", Dir: dir, Nodes: nodeCount, Zones: zoneCount, PurgeAfter: purgeAfter, DefaultTimeouts: true, Flags: flags,
 		Host: func() (localfleet.Host, error) { return r.network.Add() },
 	})
 	if err != nil {
@@ -106,11 +110,19 @@ func run(ctx context.Context, s *settings, errs io.Writer) (_ *report, err error
 	defer r.fleet.Close()
 	r.nodes = r.fleet.Nodes()
 	r.network.nodes = r.nodes
-	if err := r.addGroups(starting); err != nil {
-		return nil, fmt.Errorf("%w; the logs of the nodes are in %s", err, dir)
+	if s.roundTrip > 0 {
+		r.network.apply(zoneDelay(r.nodes, s.roundTrip))
 	}
 	fmt.Fprintf(errs, "fleetchaos: seed %d; the logs of the nodes are in %s\n", s.seed, dir)
-	r.test(ctx)
+	if s.soak {
+		err = r.runSoak(ctx)
+	} else if err = r.addGroups(starting); err == nil {
+		r.test(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w; the logs of the nodes are in %s", err, dir)
+	}
+	r.checkProbes()
 	r.complete()
 	r.report.Logs = dir
 	if len(r.report.Violations) == 0 && s.dir == "" {
@@ -230,14 +242,18 @@ func (r *chaos) test(ctx context.Context) {
 	r.report.Loads = r.loads.Load()
 }
 
-// inject causes faults until ctx ends.
-func (r *chaos) inject(ctx context.Context) {
-	var enabled []fault
+func (s *settings) enabledFaults() (enabled []fault) {
 	for _, f := range faults {
-		if len(r.settings.faults) == 0 || slices.Contains(r.settings.faults, f.name) {
+		if len(s.faults) == 0 || slices.Contains(s.faults, f.name) {
 			enabled = append(enabled, f)
 		}
 	}
+	return enabled
+}
+
+// inject causes faults until ctx ends.
+func (r *chaos) inject(ctx context.Context) {
+	enabled := r.settings.enabledFaults()
 	for i := uint64(0); ; i++ {
 		random := rand.New(rand.NewPCG(r.settings.seed, i<<32))
 		whole := r.awaitWhole(ctx)

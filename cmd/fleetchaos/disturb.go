@@ -24,15 +24,7 @@ func disturbanceFile(dataDir string) string { return dataDir + ".disturbance" }
 
 // disturb changes what the clock and disk of a node do, also of one that runs.
 func disturb(dataDir string, d disturbance) error {
-	b, err := json.Marshal(d)
-	if err != nil {
-		return err
-	}
-	file := disturbanceFile(dataDir)
-	if err := os.WriteFile(file+".new", b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
+	return replaceFile(disturbanceFile(dataDir), func(f *os.File) error { return json.NewEncoder(f).Encode(d) })
 }
 
 // disturbed is the disturbance of this process.

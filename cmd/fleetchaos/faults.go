@@ -33,12 +33,13 @@ type step struct {
 	random *rand.Rand
 	faulty map[*localfleet.Node]bool // the nodes that are not expected to serve
 	wipes  bool                      // a node loses its data
+	spared int                       // how many of the first nodes must not be chosen
 }
 
 // node chooses a node that no other fault of the step concerns.
 func (s *step) node() *localfleet.Node {
 	for {
-		n := s.run.nodes[s.random.IntN(len(s.run.nodes))]
+		n := s.run.nodes[s.spared+s.random.IntN(len(s.run.nodes)-s.spared)]
 		if !s.faulty[n] {
 			s.faulty[n] = true
 			return n
@@ -208,6 +209,7 @@ var faults = []fault{
 		d, middle := s.between(time.Second, 6*time.Second), s.random.IntN(nodeCount)
 		return fmt.Sprintf("only %s reaches all nodes for %s", s.run.nodes[middle].Name, d), s.network(cut(bridge(middle)), d)
 	}},
+	{name: "link", alone: true, plan: planLink},
 	{name: "gossip", alone: true, plan: func(s *step) (string, func(context.Context) error) {
 		d := s.between(2*time.Second, 10*time.Second)
 		return fmt.Sprintf("no gossip for %s", d), s.network(func(_, _ int, p vnet.Packet) (bool, time.Duration) { return isGossip(p), 0 }, d)

@@ -8,6 +8,8 @@
 //	fleetchaos --seed 42          the same faults in the same order. Their timing differs
 //	fleetchaos --faults kill,wipe only these kinds of faults
 //	fleetchaos --groups 10000     with so many more groups, which are called at random
+//	fleetchaos --round-trip 70ms  with the zones in different regions
+//	fleetchaos --soak --for 90m   a light, steady load with few faults, which fails if anything keeps growing
 //
 // It needs root, or user namespaces, and /dev/net/tun. It changes nothing on the machine: its namespaces and volumes disappear with its
 // process, however that ends.
@@ -21,6 +23,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/signal"
@@ -35,13 +38,15 @@ import (
 )
 
 type settings struct {
-	duration time.Duration
-	seed     uint64
-	rate     int
-	groups   int
-	faults   []string
-	json     bool
-	dir      string
+	duration  time.Duration
+	seed      uint64
+	rate      int
+	groups    int
+	faults    []string
+	json      bool
+	dir       string
+	soak      bool
+	roundTrip time.Duration // between zones
 }
 
 func main() {
@@ -102,6 +107,8 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 	f.StringSliceVar(&s.faults, "faults", nil, "only these kinds, separated by commas: "+strings.Join(faultNames(), ", "))
 	f.IntVar(&s.rate, "rate", 3000, "most operations a second")
 	f.IntVar(&s.groups, "groups", 0, "how many more groups clients call at random")
+	f.DurationVar(&s.roundTrip, "round-trip", 0, "steady round trip between zones, such as 70ms")
+	f.BoolVar(&s.soak, "soak", false, fmt.Sprintf("run a steady mix of all features with a fault every few minutes, and fail if anything keeps growing; --rate defaults to %d", soakRate))
 	f.BoolVar(&s.json, "json", false, "report as JSON")
 	f.StringVar(&s.dir, "dir", "", "folder for the logs of the nodes (default: a temporary one, which is removed if all checks pass)")
 	switch err := f.Parse(args); {
@@ -117,11 +124,23 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 		return nil, fmt.Errorf("--rate is %d: give at least 1", s.rate)
 	case s.groups < 0 || s.groups > maxCrowd:
 		return nil, fmt.Errorf("--groups is %d: give 0 to %d", s.groups, maxCrowd)
+	case s.roundTrip < 0 || s.roundTrip > maxRoundTrip:
+		return nil, fmt.Errorf("--round-trip is %s: give 0s to %s", s.roundTrip, maxRoundTrip)
+	case s.soak && s.groups > 0:
+		return nil, errors.New("--groups does not work with --soak, which creates its own objects")
+	case s.soak && f.Changed("rate") && s.rate < leastSoakRate:
+		return nil, fmt.Errorf("--rate is %d: give at least %d with --soak, so that each kind of call is measured", s.rate, leastSoakRate)
 	}
 	for _, name := range s.faults {
 		if !slices.Contains(faultNames(), name) {
 			return nil, fmt.Errorf("--faults has %q: give some of %s", name, strings.Join(faultNames(), ", "))
 		}
+		if _, has := soakFaults[name]; s.soak && !has {
+			return nil, fmt.Errorf("--faults has %q: with --soak, give some of %s", name, strings.Join(slices.Sorted(maps.Keys(soakFaults)), ", "))
+		}
+	}
+	if s.soak && !f.Changed("rate") {
+		s.rate = soakRate
 	}
 	if !f.Changed("seed") {
 		s.seed = rand.Uint64N(1 << 32)

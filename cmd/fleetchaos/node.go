@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 	"github.com/raftfleet/raftfleet/internal/testing/bank"
+	"github.com/raftfleet/raftfleet/internal/testing/probe"
 )
 
 // spillBytes sends the few rows of the bank to the disk. Node n5 keeps them in memory.
@@ -44,23 +46,31 @@ func runNode(args []string) error {
 	f.BoolVar(&c.Local, "local", false, "")
 	f.DurationVar(&c.PurgeAfter, "purge-after", 0, "")
 	f.DurationVar(&c.StabilizationWindow, "stabilization-window", 0, "")
-	f.Duration("drain-timeout", 0, "") // a node that is stopped keeps its members
+	f.Duration("drain-timeout", 0, "")         // a node that is stopped keeps its members
+	vitalsEvery := f.Duration("vitals", 0, "") // in a soak
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if c.Name == "n2" || c.Name == "n5" { // with very many groups, their members leave early, and before their snapshots are durable
 		c.MemberMemory = 2 << 20
 	}
-	c.Types = append(c.Types, installedBuild(c.DataDir), bank.Type, fullType())
+	c.Types = append(c.Types, installedBuild(c.DataDir), bank.Type, fullType(), probe.Type)
+	d := new(disturbed)
+	var exec scheduler.Exec = clock{scheduler.System, d}
+	if *vitalsEvery > 0 {
+		exec = scheduler.System // with any other, calls take paths that no user's program takes
+		c.Types = append(c.Types, shops, carts)
+		runtime.MemProfileRate = 64 << 10
+		go publishVitals(c.DataDir, *vitalsEvery, c.Logger)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	d := new(disturbed)
 	go d.follow(disturbanceFile(c.DataDir))
 	rows := func(o rowstore.Options) rowstore.Options {
 		o.SpillBytes = spillBytes[c.Name]
 		return o
 	}
-	node, err := fleet.OpenWith(ctx, c, deps.Node{Exec: clock{scheduler.System, d}, Rows: rows, Storage: func() (store.Store, *wal.Log, error) {
+	node, err := fleet.OpenWith(ctx, c, deps.Node{Exec: exec, Rows: rows, Storage: func() (store.Store, *wal.Log, error) {
 		kept, err := store.Open(c.DataDir, store.Options{Name: c.Name, Logger: c.Logger})
 		if err != nil {
 			return nil, nil, err

@@ -18,7 +18,7 @@ const outage = 500 * time.Millisecond
 // combined is the kind of outages during two faults.
 const combined = "two at once"
 
-// report is the result of a run. All fields are always present in JSON, except logs.
+// report is the result of a run. All fields are always present in JSON, except logs and those of a soak.
 type report struct {
 	Seed       uint64  `json:"seed"`
 	Seconds    float64 `json:"seconds"`
@@ -33,6 +33,9 @@ type report struct {
 	Faults       map[string]int `json:"faults"` // how many of each kind
 	// Outages has the times for which groups with a living majority acknowledged no write, by the kind of fault.
 	Outages    map[string]outages `json:"outages"`
+	Probes     probes             `json:"probes"`
+	Outcomes   []outcomes         `json:"outcomes,omitempty"` // of a soak
+	Series     []*timeSeries      `json:"series,omitempty"`   // likewise
 	Violations []violation        `json:"violations"`
 	Logs       string             `json:"logs,omitempty"` // folder with the logs of the nodes
 }
@@ -126,6 +129,29 @@ func (r *report) print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "seed %d: %d operations in %.0f s (%.0f a second), %d of them of unknown outcome; %d faults\n",
 		r.Seed, r.Operations, r.Seconds, float64(r.Operations)/max(r.Seconds, 1), r.Unknown, faults)
+	if p := r.Probes; p.Count > 0 {
+		fmt.Fprintf(w, "%d calls while a link was dead: %d were slow, %d may be, and the slowest took %.2f s\n", p.Count, p.Slow, p.allowed(), p.Slowest)
+	}
+	if r.Outcomes == nil {
+		r.printOutages(w, faults)
+	} else {
+		r.printSoak(w)
+	}
+	if len(r.Violations) == 0 {
+		fmt.Fprintln(w, "\neverything held")
+		return
+	}
+	fmt.Fprintf(w, "\n%d checks failed. The logs of the nodes are in %s. To repeat the faults: --seed %d\n", len(r.Violations), r.Logs, r.Seed)
+}
+
+func (r *report) printSoak(w io.Writer) {
+	for _, o := range r.Outcomes {
+		fmt.Fprintf(w, "%s: %d of %d failed, and %d may. %s\n", o.Kind, o.Failed, o.Count, o.allowed(), o.Last)
+	}
+	printSeries(w, r.Series)
+}
+
+func (r *report) printOutages(w io.Writer, faults int) {
 	fmt.Fprintf(w, "%d calls loaded a group\n", r.Loads)
 	fmt.Fprintf(w, "%d messages of the bank arrived\n", r.Letters)
 	fmt.Fprintf(w, "%d times a status had to report a group whose calls fail\n", r.Diagnoses)
@@ -142,9 +168,4 @@ func (r *report) print(w io.Writer) {
 	}
 	row("all", faults)
 	table.Flush()
-	if len(r.Violations) == 0 {
-		fmt.Fprintln(w, "\neverything held")
-		return
-	}
-	fmt.Fprintf(w, "\n%d checks failed. The logs of the nodes are in %s. To repeat the faults: --seed %d\n", len(r.Violations), r.Logs, r.Seed)
 }

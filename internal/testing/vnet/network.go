@@ -74,6 +74,7 @@ func (n *Network) Set(from, to *Host, f Filter) {
 // forward passes on the packets that a host sends, until the process ends.
 func (n *Network) forward(from *Host) {
 	buffer := make([]byte, mtu)
+	var lines [maxHosts + 1]chan latePacket // by receiver
 	for {
 		size, err := from.device.Read(buffer)
 		if err != nil {
@@ -95,9 +96,31 @@ func (n *Network) forward(from *Host) {
 		case delay <= 0:
 			host.device.Write(buffer[:size])
 		default:
-			late := append([]byte(nil), buffer[:size]...)
-			time.AfterFunc(delay, func() { host.device.Write(late) })
+			if lines[to] == nil {
+				lines[to] = make(chan latePacket, maxLate)
+				go host.receiveLate(lines[to])
+			}
+			select {
+			case lines[to] <- latePacket{time.Now().Add(delay), append([]byte(nil), buffer[:size]...)}:
+			default:
+			}
 		}
+	}
+}
+
+// maxLate is how many delayed packets may be on their way from one host to another. More are lost.
+const maxLate = 10_000
+
+type latePacket struct {
+	due   time.Time
+	bytes []byte
+}
+
+// receiveLate passes on the delayed packets of one sender in their order. TCP would take packets that overtake each other for loss.
+func (h *Host) receiveLate(line <-chan latePacket) {
+	for p := range line {
+		time.Sleep(time.Until(p.due))
+		h.device.Write(p.bytes)
 	}
 }
 
