@@ -40,7 +40,7 @@ func (w *world) runDegraded() {
 	w.runUntil(w.now+rest, never)
 	leads := make(map[*groupModel]leadership)
 	for _, g := range w.groups {
-		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() && !w.stepsBack(n) {
+		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() && !w.stepsBack(n) && !w.leavesLink(n) {
 			info, _ := n.host.Directory.Info(g.id)
 			leads[g] = leadership{n, info.Member, n.boot, info.Term}
 		}
@@ -58,6 +58,15 @@ func (w *world) runDegraded() {
 			w.violate(Heals, "group %d: node %d led term %d, and does no more when others are back: %s", g.id, r.by.id, r.term, w.describeGroups())
 		}
 	}
+}
+
+// leavesLink reports whether a node still avoids a link that a fault has broken. It hands its groups over as soon as a voter is back that reaches all others.
+func (w *world) leavesLink(n *node) bool {
+	avoids := w.plan.Faults&(Partition|OneWay|Drop|Delay|Lease) != 0 && n.host.Health.Links().AvoidsAny(n.id)
+	if avoids {
+		w.result.Counts["leaders excused for an avoided link"]++
+	}
+	return avoids
 }
 
 // sleepsWithoutLeader reports whether a sleeping member has forgotten its leader, whose node was silent for a while. Nothing tells it better before
