@@ -39,7 +39,7 @@ func (c *Core) AppendFingerprint(dst []byte) []byte {
 	f.counts(c.electionElapsed, c.electionTimeout, c.heartbeatElapsed, c.noVoteTicks)
 	f.numbers(c.termStart, c.matched, c.acked, c.leaderRound, c.round, c.uncommittedBytes, c.applied, c.handed, c.applyBytes)
 	if c.cfg.LeaseNanos > 0 {
-		f.numbers(uint64(c.now), uint64(c.silentSince))
+		f.numbers(uint64(c.now), uint64(c.silentSince), uint64(c.windDown.ticks), uint64(c.windDown.until))
 	}
 	f.log(&c.log)
 	f.disk(c)
@@ -135,7 +135,7 @@ func (f *fingerprint) leading(c *Core) {
 	f.counts(len(c.peers), len(c.reads), len(c.readsReady), len(c.needSnapshot), c.lease.opened, c.transfer.elapsed, c.sleep.idle)
 	for i := range c.peers {
 		p := &c.peers[i]
-		f.numbers(uint64(p.id), p.Match, p.Next, uint64(p.State), p.Pending, uint64(p.vote), p.roundSeen, p.commitSent, p.beatMatch)
+		f.numbers(uint64(p.id), p.Match, p.Next, uint64(p.State), p.Pending, uint64(p.vote), p.roundSeen, p.roundPromised, p.commitSent, p.beatMatch)
 		f.flags(p.Paused, p.voter, p.outgoing, p.leaving, p.active, p.probe, p.slept, p.fast)
 		f.counts(p.Inflights.Count())
 		for last, bytes := range p.Inflights.All() {

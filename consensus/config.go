@@ -48,7 +48,7 @@ type Config struct {
 
 	// LeaseNanos is how long a leader may answer reads without asking, after it has sent a heartbeat that a quorum
 	// answered. It must be shorter than ElectionTicks ticks, by more than two clocks can drift apart in that time. 0
-	// means no lease; it must be 0 on all members of a group or on none.
+	// means no lease; it must be 0 on all members of a group or on none, unless all their programs have Core.ChangeLease.
 	LeaseNanos int64
 	// TickNanos is the time between two ticks. With it, a member that has LeaseNanos may be quiet, and counts the time in which it got
 	// no ticks toward the end of its leader's lease. The caller must then call SetTime. 0 means that only ticks count.

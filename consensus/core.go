@@ -30,6 +30,7 @@ type Core struct {
 	heartbeatElapsed                 int
 	noVoteTicks                      int    // ticks for which this member gives no vote, because of a leader's lease
 	termStart                        uint64 // leader: index of the first entry of its term
+	windDown                         windDown
 
 	// Follower: what it knows about the leader of this term.
 	matched     uint64 // up to this index the log equals the leader's

@@ -45,5 +45,6 @@
 //     snapshot.
 //  13. Never use a MemberID again after its disk was lost or restored from a backup.
 //  14. With LeaseNanos: ticks are no faster than configured, the clock given to Tick is monotonic, and a read under the lease
-//     checks the clock after its answer was computed. With TickNanos too, call SetTime before each Output.
+//     checks the clock after its answer was computed. With TickNanos too, call SetTime before each Output. A restart must
+//     not shorten a promise, see Core.ChangeLease.
 package consensus

@@ -7,23 +7,26 @@ func (c *Core) resetElectionTimer() {
 	c.electionTimeout = c.cfg.ElectionTicks + c.cfg.Rand(c.cfg.ElectionTicks)
 }
 
-// SetTiming adopts ElectionTicks, HeartbeatTicks and SleepTicks of cfg. With leases, only SleepTicks changes: a lease is safe
-// only while all members have the same timeouts. An invalid cfg changes nothing.
+// SetTiming adopts ElectionTicks, HeartbeatTicks and SleepTicks of cfg. With leases, only SleepTicks changes, see
+// ChangeLease. An invalid cfg changes nothing.
 func (c *Core) SetTiming(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
 	cfg = cfg.withDefaults()
 	c.cfg.SleepTicks = cfg.SleepTicks
-	if c.cfg.LeaseNanos != 0 || cfg.LeaseNanos != 0 {
-		return nil
+	if c.cfg.LeaseNanos == 0 && cfg.LeaseNanos == 0 {
+		c.setTimeouts(cfg)
 	}
+	return nil
+}
+
+func (c *Core) setTimeouts(cfg Config) {
 	if c.cfg.ElectionTicks == cfg.ElectionTicks && c.cfg.HeartbeatTicks == cfg.HeartbeatTicks {
-		return nil
+		return
 	}
 	c.cfg.ElectionTicks, c.cfg.HeartbeatTicks = cfg.ElectionTicks, cfg.HeartbeatTicks
 	c.resetElectionTimer()
-	return nil
 }
 
 // TicksToElection returns after how many ticks without a heartbeat this follower starts an election.

@@ -94,7 +94,7 @@ func (c *Core) stepHeartbeat(m *Message) {
 		c.commitTo(m.Commit)
 	}
 	if m.Context != 0 || !c.quietness.allowed { // else it only tells of a commit
-		c.reply(Message{Kind: MsgHeartbeatReply, To: m.From, Term: c.state.Term, Context: m.Context})
+		c.reply(Message{Kind: MsgHeartbeatReply, To: m.From, Term: c.state.Term, HintIndex: c.answerToAsk(m), Context: m.Context})
 	}
 }
 

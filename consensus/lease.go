@@ -58,7 +58,7 @@ func (c *Core) LeaseIndex() uint64 {
 	return c.state.Commit
 }
 
-// UsesLeases reports whether the member was created with Config.LeaseNanos.
+// UsesLeases reports whether the member has Config.LeaseNanos, from New or from ChangeLease.
 func (c *Core) UsesLeases() bool { return c.cfg.LeaseNanos > 0 }
 
 // SetTime tells a member with Config.TickNanos the time, on the clock of Tick. Read the clock after the last Step, and call SetTime before the

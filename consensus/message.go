@@ -15,9 +15,10 @@ const (
 	// Index, before the new ones, does not match, and no entry after (HintIndex, HintTerm) can.
 	MsgAppendReply
 	// MsgHeartbeat shows that the leader is alive, and that the entry (Commit, LogTerm) is committed. Context is the
-	// number of the leader's round, or 0 if it needs no answer.
+	// number of the leader's round, or 0 if it needs no answer. A leader with leases asks the follower to vote
+	// for nobody else for HintIndex ticks.
 	MsgHeartbeat
-	// MsgHeartbeatReply returns the Context of the heartbeat.
+	// MsgHeartbeatReply returns the Context of the heartbeat. HintIndex is 1 if the follower declines the promise.
 	MsgHeartbeatReply
 	// MsgPreVote asks: would you vote for me in Term? The sender's log ends at (Index, LogTerm).
 	MsgPreVote
@@ -35,7 +36,7 @@ const (
 	// message is stepped.
 	MsgSnapshot
 	// MsgSleep asks a follower to sleep, because the group has nothing to do. The log ends at (Index, LogTerm), and is
-	// committed up to Commit. Context is the number of the leader's round.
+	// committed up to Commit. Context and HintIndex are as in MsgHeartbeat.
 	MsgSleep
 	// MsgSleepReply says that the follower sleeps. It returns the Context of MsgSleep.
 	MsgSleepReply
@@ -104,6 +105,9 @@ func (m Message) String() string {
 	}
 	if m.Context != 0 {
 		fmt.Fprintf(&b, " context=%d", m.Context)
+	}
+	if m.Kind == MsgHeartbeatReply && m.HintIndex == declined {
+		b.WriteString(" declined")
 	}
 	if len(m.Entries) > 0 {
 		b.WriteString(" entries=[")

@@ -4,7 +4,7 @@ import "slices"
 
 // promises are the promises on which leases depend. They are collected from the messages between members.
 type promises struct {
-	beats   map[beat]int64         // when a round's heartbeats were first sent
+	beats   map[beat]int64         // when the lease of a round would end, counted from its first heartbeat
 	kept    map[MemberID]promise   // the last of each member
 	granted map[[2]uint64]bool     // (member, term): it has given its vote
 	forced  map[[2]uint64]bool     // (candidate, term): the leader asked for it
@@ -40,11 +40,11 @@ func (c *cluster) noteMessage(m *Message) {
 	switch m.Kind {
 	case MsgHeartbeat, MsgSleep: // a member that cannot sleep yet answers the second like the first
 		if _, known := p.beats[beat{m.From, m.Term, m.Context}]; !known {
-			p.beats[beat{m.From, m.Term, m.Context}] = c.now
+			p.beats[beat{m.From, m.Term, m.Context}] = c.now + c.nodes[m.From].core.cfg.LeaseNanos
 		}
 	case MsgHeartbeatReply:
-		if at, known := p.beats[beat{m.To, m.Term, m.Context}]; known {
-			if until := at + c.nodes[m.From].cfg.LeaseNanos; until > p.kept[m.From].until {
+		if until, known := p.beats[beat{m.To, m.Term, m.Context}]; known && m.HintIndex != declined {
+			if until > p.kept[m.From].until {
 				p.kept[m.From] = promise{m.To, m.Term, until}
 			}
 		}
@@ -62,7 +62,7 @@ func (c *cluster) noteMessage(m *Message) {
 		p.granted[key] = true
 		to := p.kept[m.From]
 		switch {
-		case c.nodes[m.From].cfg.LeaseNanos == 0 || c.now >= to.until || to.to == m.To:
+		case c.now >= to.until || to.to == m.To:
 		case p.forced[inTerm(m.To, m.Term)], p.handed[inTerm(to.to, to.term)] != 0: // that lease is over
 		default:
 			c.fail("member %d votes for %d in term %d and has promised %d not to", m.From, m.To, m.Term, to.to)

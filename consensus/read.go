@@ -47,7 +47,7 @@ func (c *Core) startReads() {
 // openRound numbers the next heartbeats. A member that echoes the number followed this leader after this moment.
 func (c *Core) openRound() {
 	c.round++
-	c.lease.open(c.round, c.now, c.cfg.LeaseNanos)
+	c.lease.open(c.round, c.now, c.leaseNanos())
 }
 
 // confirmRounds answers the reads, and extends the lease, for the rounds that a quorum has answered.
@@ -56,7 +56,9 @@ func (c *Core) confirmRounds() {
 		return
 	}
 	round := c.quorumRound()
-	c.lease.confirm(round, c.cfg.LeaseNanos)
+	if c.lease.opened > 0 {
+		c.lease.confirm(c.promisedRound(), c.cfg.LeaseNanos)
+	}
 	done := 0
 	for done < len(c.reads) && c.reads[done].round != 0 && c.reads[done].round <= round {
 		c.readsReady = append(c.readsReady, ReadReady{ID: c.reads[done].id, Index: c.reads[done].index})

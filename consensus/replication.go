@@ -158,6 +158,9 @@ func (c *Core) stepAppendReply(p *peer, m *Message) {
 func (c *Core) stepHeartbeatReply(p *peer, m *Message) {
 	p.Paused = false
 	p.roundSeen = max(p.roundSeen, min(m.Context, c.round))
+	if m.HintIndex != declined {
+		p.roundPromised = max(p.roundPromised, min(m.Context, c.round))
+	}
 	if p.State == tracker.Replicate && p.Match+1 < p.Next && p.Match == p.beatMatch {
 		// Nothing was acknowledged since the last heartbeat. The answer to another append shows whether a message was lost.
 		p.probe = true
@@ -187,7 +190,7 @@ func (c *Core) sendHeartbeat(p *peer) {
 		commit, term = 0, 0
 	}
 	p.commitSent = max(p.commitSent, commit)
-	c.send(Message{Kind: MsgHeartbeat, To: p.id, Commit: commit, LogTerm: term, Context: c.round})
+	c.send(Message{Kind: MsgHeartbeat, To: p.id, Commit: commit, LogTerm: term, HintIndex: c.askedTicks(), Context: c.round})
 }
 
 // sendCommits sends a heartbeat to followers that have committed entries and were not told of the commit. It also looks for learners that

@@ -16,10 +16,10 @@ type Rested struct {
 }
 
 // Rest returns what the member must know to sleep on later: pass it to New in Start.Rested, and its Index in Start.Applied. It returns
-// false if more than that would be lost: the member is awake, or something is not durable or not applied.
+// false if more than that would be lost: the member is awake, waits in ChangeLease, or something is not durable or not applied.
 func (c *Core) Rest() (Rested, bool) {
 	last := c.log.last
-	if !c.asleep || c.HasOutput() || len(c.held) > 0 || !c.stateDurable() || c.Installing() || c.leader != 0 && c.noVoteTicks > 0 ||
+	if !c.asleep || c.HasOutput() || len(c.held) > 0 || !c.stateDurable() || c.Installing() || c.leader != 0 && c.noVoteTicks > 0 || c.windDown.until != 0 ||
 		c.state.Commit != last || c.log.durable != last || c.applied != last {
 		return Rested{}, false
 	}

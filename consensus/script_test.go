@@ -114,6 +114,12 @@ func (s *script) carryOut(t *testing.T, n *testNode, d *datadriven.TestData) str
 		return "may vote"
 	case "suspect":
 		n.core.Suspect(n.cfg.ElectionTicks)
+	case "set-lease": // the length of the lease and the election timeout, in ticks
+		lease, _ := strconv.Atoi(rest[0].Key)
+		timeout, _ := strconv.Atoi(rest[1].Key)
+		if wait := s.changeLease(n, lease, timeout); wait > 0 {
+			return fmt.Sprintf("waits %d ticks", wait/testTick)
+		}
 	case "renew":
 		n.core.RenewLease()
 	case "sleep-alone":

@@ -84,7 +84,7 @@ func (c *Core) SleepEarly(idle int) {
 func (c *Core) requestSleep() {
 	for i := range c.peers {
 		if p := &c.peers[i]; !p.slept {
-			c.send(Message{Kind: MsgSleep, To: p.id, Index: c.log.last, LogTerm: c.log.lastTerm(), Commit: c.state.Commit, Context: c.sleep.round})
+			c.send(Message{Kind: MsgSleep, To: p.id, Index: c.log.last, LogTerm: c.log.lastTerm(), Commit: c.state.Commit, HintIndex: c.askedTicks(), Context: c.sleep.round})
 		}
 	}
 }
@@ -151,7 +151,7 @@ func (c *Core) stepSleep(m *Message) {
 	c.matched = max(c.matched, m.Index)
 	c.commitTo(min(m.Commit, m.Index))
 	if c.state.Commit != m.Index || c.log.durable != m.Index || c.applied != m.Index || !c.stateDurable() || c.install != nil || c.installing != 0 {
-		c.reply(Message{Kind: MsgHeartbeatReply, To: m.From, Term: c.state.Term, Context: m.Context})
+		c.reply(Message{Kind: MsgHeartbeatReply, To: m.From, Term: c.state.Term, HintIndex: c.answerToAsk(m), Context: m.Context})
 		return
 	}
 	c.reply(Message{Kind: MsgSleepReply, To: m.From, Term: c.state.Term, Context: m.Context})

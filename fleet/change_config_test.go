@@ -38,7 +38,7 @@ func TestChangesOfAConfigurationDoNotOverwriteEachOther(t *testing.T) {
 	if err := n.ChangeGroupConfig(ctx, "g", func(c *group.Config) error { c.MaxSessions = 5; return own }); !errors.Is(err, own) {
 		t.Errorf("a change that gives up: %v", err)
 	}
-	if err := n.ChangeGroupConfig(ctx, "g", func(c *group.Config) error { c.LeaseDrift = time.Millisecond; return nil }); !errors.Is(err, group.ErrInvalidArgument) {
+	if err := n.ChangeGroupConfig(ctx, "g", func(c *group.Config) error { c.LeaseDrift = time.Hour; return nil }); err == nil {
 		t.Errorf("a change that the group cannot take: %v", err)
 	}
 	got, err := n.GroupConfig(ctx, "g")

@@ -10,8 +10,8 @@ import (
 // machines. If they drift further, a query may return an old state, so do not use leases on virtual machines that may be paused.
 //
 // The drift becomes the [Config].LeaseDrift of a group when the group is created, and all its replicas take it from there, whichever build
-// they run. So adding, changing or removing this call does not affect existing groups. A group that is added with a configuration of its
-// own, or restored, has the LeaseDrift of that configuration.
+// they run. So adding, changing or removing this call does not affect existing groups: change their configuration instead. A group that is
+// added with a configuration of its own, or restored, has the LeaseDrift of that configuration.
 //
 // Call it in package variables. It panics unless drift is positive and below one minute. A node does not start unless drift is also more than
 // 150 ms below the default ElectionTimeout of its groups, since no time would be left for a lease. It returns d.

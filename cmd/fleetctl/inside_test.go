@@ -248,12 +248,14 @@ func TestGroupConfigInAFleet(t *testing.T) {
 		"sleep=1s":                              "sleep_after",
 		"sleep_after":                           "SETTING=VALUE",
 		"sleep_after=1s sleep_after=2s":         "more than once",
-		"lease_drift=10ms":                      "cannot be changed",
+		"lease_drift=10s":                       "less than the election timeout",
 	} {
 		f.expect("group config stock "+settings, exitUsage, "", want)
 	}
 	has(changed)
-	f.ok("group", "config", "stock", "max_command_bytes=default", "sleep_after=default")
+	f.ok("group", "config", "stock", "max_command_bytes=default", "sleep_after=default", "lease_drift=100ms")
+	has(group.Config{SessionTTL: 2 * time.Hour, LeaseDrift: 100 * time.Millisecond})
+	f.ok("group", "config", "stock", "lease_drift=0")
 	has(group.Config{SessionTTL: 2 * time.Hour})
 	f.ok(strings.Fields(put)...)
 	f.expect("group config missing", exitNotFound, "", "no such group")

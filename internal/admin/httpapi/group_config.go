@@ -24,7 +24,7 @@ var settings = []setting{
 	{"election_timeout", "ElectionTimeout", "how long a follower waits for its leader, up to twice as long"},
 	{"sleep_after", "SleepAfter", "idle time before the group sleeps; negative: never"},
 	{"unload_after", "UnloadAfter", "time asleep before the group leaves the memory; negative: never"},
-	{"lease_drift", "LeaseDrift", "clock drift that a lease allows; 0: no lease. It cannot be changed"},
+	{"lease_drift", "LeaseDrift", "clock drift that a lease allows; 0: no lease"},
 	{"session_ttl", "SessionTTL", "how long the group remembers which commands were applied"},
 	{"max_sessions", "MaxSessions", "how many calling nodes the group remembers"},
 	{"max_command_bytes", "MaxCommandBytes", "size limit of a command"},

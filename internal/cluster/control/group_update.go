@@ -102,7 +102,7 @@ func (ctl *Configs) updateAsLeader(ctx context.Context, r UpdateRequest) (moved 
 	}
 	next, err := rsm.DecodeConfig(r.Config)
 	if err == nil {
-		err = engine.CheckChange(r.Name, was.WithDefaults(), next.WithDefaults())
+		err = engine.CheckChange(r.Name, was.WithDefaults(), next.WithDefaults(), ctl.Versions.FleetHas(feature.LeaseChanges))
 	}
 	if err == nil {
 		_, err = ctl.Calls.Committed(ctx, r.Group) // the catalog must not record what a group without a quorum cannot take

@@ -33,7 +33,7 @@ func (m *member) load(start consensus.Start, small *durable.SmallSnapshot, unlog
 	if err != nil {
 		return false, err
 	}
-	if err := m.inline.core.Init(h.coreConfig(spec.Member, config), &m.disk, start); err != nil {
+	if err := m.inline.core.Init(h.coreConfig(spec.Member, m.disk.WithLease(config)), &m.disk, start); err != nil {
 		return false, err
 	}
 	m.core = &m.inline.core
@@ -117,7 +117,7 @@ func (m *member) adoptSettings() {
 	if !m.running() {
 		return
 	}
-	if err := m.core.SetTiming(m.host.coreConfig(m.spec.Member, *m.applier.Config())); err != nil {
+	if err := m.adoptTiming(); err != nil {
 		m.host.log.Error("a configuration cannot work and was not adopted", "group", m.spec.Name, "error", err)
 	}
 	if sealed := m.applier.Sealed(); m.info.Load().Sealed != sealed {

@@ -49,6 +49,7 @@ type member struct {
 	listed, counted bool // in shared.members; in roster.leaders. Guarded by roster.mu. Here they need no padding
 	touched         bool // it is in eventLoop.touched
 	campaigns       bool // as soon as the group's first state is durable, see LoadState
+	leaseChange     leaseChange
 
 	appliedAt  uint64 // last index that the apply worker reported
 	handedOver uint64 // last index that the apply worker got

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
@@ -100,16 +101,6 @@ func (h *Calls) Register(g ident.GroupID, done func(session uint64, err error)) 
 	}})
 }
 
-// CheckChange returns an error if a group cannot go from one configuration to another. Both have their defaults.
-func CheckChange(name string, now, next group.Config) error {
-	sameTiming := now.LeaseDrift == next.LeaseDrift && now.ElectionTimeout == next.ElectionTimeout && now.HeartbeatInterval == next.HeartbeatInterval
-	if !sameTiming && (now.LeaseDrift != 0 || next.LeaseDrift != 0) {
-		// Members adopt settings one after another, but a lease is safe only if all members have the same.
-		return fmt.Errorf("group %q: LeaseDrift, and with it the timeouts, cannot be changed after the group was added: %w", name, group.ErrInvalidArgument)
-	}
-	return nil
-}
-
 // Configure replicates new settings for a group. done is called when they are in force.
 func (h *Calls) Configure(g ident.GroupID, c group.Config, done func(error)) {
 	if err := c.Validate(); err != nil {
@@ -121,7 +112,7 @@ func (h *Calls) Configure(g ident.GroupID, c group.Config, done func(error)) {
 		h.loader.afterLoad(g, 0, err, func() { h.Configure(g, c, done) }, done)
 		return
 	}
-	if err := CheckChange(m.spec.Name, *m.applier.Config(), c.WithDefaults()); err != nil {
+	if err := CheckChange(m.spec.Name, *m.applier.Config(), c.WithDefaults(), m.reaches(feature.LeaseChanges)); err != nil {
 		done(err)
 		return
 	}

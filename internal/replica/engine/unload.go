@@ -60,7 +60,7 @@ func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 func (m *member) idleUntilDue() bool {
 	changesLeader := m.handover.Awaited() || m.campaigns || len(m.election.electing) > 0
 	hasCalls := !m.queue.isEmpty() || m.inflight.Len() > 0 || len(m.reads.arrived)+len(m.reads.rounds) > 0
-	return m.fenced == 0 && !changesLeader && !hasCalls && !m.applier.ServesProgram()
+	return m.fenced == 0 && !changesLeader && !hasCalls && m.leaseChange == (leaseChange{}) && !m.applier.ServesProgram()
 }
 
 // unloadIn sets when a sleeping member is unloaded. 0 means never.
@@ -165,12 +165,12 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	}
 	marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle
 	if marked && m.role == consensus.Follower && followers.MayFollow(m.core, a, rested) {
-		u.Common.Follows, u.Common.Vote = true, m.core.HardState().Vote
+		u.Common.Follows, u.Common.Vote, u.Common.Promise = true, m.core.HardState().Vote, uint64(m.core.PromiseTicks())
 	}
 	if tail || deferred == nil && a.IsObject() && h.Health.lacksSpace() {
 		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index) // on a full disk, it is folded when there is space
 	}
-	if !m.disk.Mark().Recorded {
+	if !m.disk.Mark().Recorded && m.disk.ChangedLease() == nil {
 		u.Origin = residency.OriginOf(&m.spec)
 	}
 	h.members.Remove(m.spec.Group, m, u, deferred)

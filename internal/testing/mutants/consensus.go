@@ -213,7 +213,7 @@ var consensusMutants = []Mutant{
 	{
 		Name: "lease-from-the-answer-on", Hazard: 19, File: "consensus/read.go",
 		Level: ByCore,
-		Old:   "\tc.lease.confirm(round, c.cfg.LeaseNanos)\n", New: "\tfor i := range c.lease.opened {\n\t\tc.lease.rounds[i].at = c.now\n\t}\n\tc.lease.confirm(round, c.cfg.LeaseNanos)\n",
+		Old:   "\tif c.lease.opened > 0 {\n", New: "\tfor i := range c.lease.opened {\n\t\tc.lease.rounds[i].at = c.now\n\t}\n\tif c.lease.opened > 0 {\n",
 		CaughtBy: "./consensus -run ^TestHazard19_",
 	},
 	{

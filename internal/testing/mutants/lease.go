@@ -1,6 +1,9 @@
 package mutants
 
-const promisesAreKept = "./consensus -run ^TestHazard295_"
+const (
+	promisesAreKept = "./consensus -run ^TestHazard295_"
+	leasesChange    = "./internal/testing/sim -run ^TestHazard370_"
+)
 
 // leaseMutants are bugs of groups that have a lease and may be quiet.
 var leaseMutants = []Mutant{
@@ -50,5 +53,20 @@ var leaseMutants = []Mutant{
 		Name: "lease-tells-no-follower-of-the-commit", Hazard: 292, File: "internal/replica/engine/lease.go", Level: ByTest,
 		Old: " || !s.told", New: "",
 		Why: "it only delays a query", CaughtBy: "./internal/replica/engine -run ^TestHazard292_",
+	},
+	{
+		Name: "declined-promise-gives-a-lease", Hazard: 370, File: "consensus/replication.go",
+		Old: "if m.HintIndex != declined {", New: "if m.HintIndex <= declined {",
+		CaughtBy: leasesChange,
+	},
+	{
+		Name: "restart-forgets-a-new-lease", Hazard: 370, File: "internal/replica/engine/durable/member.go",
+		Old: ", Lease: m.lease.Load()}", New: "}",
+		CaughtBy: leasesChange,
+	},
+	{
+		Name: "promise-ends-with-its-setting", Hazard: 370, File: "consensus/lease_change.go", Level: ByTest,
+		Old: "if now < c.windDown.until {", New: "if now < 0 {",
+		Why: "the leader usually applies the change first, and gives up its lease", CaughtBy: "./consensus -run ^TestHazard370_",
 	},
 }

@@ -31,12 +31,12 @@ func (w *world) runDegraded() {
 		return
 	}
 	// Sleeping groups notice after a second that a node is gone.
-	patience := int64(10*w.plan.config.ElectionTimeout) + int64(2*time.Second)
+	patience := int64(10*w.plan.longestTimeout()) + int64(2*time.Second)
 	if !w.runUntil(w.now+patience, w.allLed) && w.canDoWithout(down) { // a configuration may have been on its way
 		w.unhealed("a majority is up and finds no leader within five election timeouts: %s", w.describeGroups())
 		return
 	}
-	rest := int64(4 * w.plan.config.ElectionTimeout)
+	rest := int64(4 * w.plan.longestTimeout())
 	w.runUntil(w.now+rest, never)
 	leads := make(map[*groupModel]leadership)
 	for _, g := range w.groups {

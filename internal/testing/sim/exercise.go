@@ -52,7 +52,7 @@ func (g *groupModel) unhealed(format string, args ...any) {
 // sleeps waits until all groups sleep.
 func (w *world) sleeps() bool {
 	w.runUntil(w.now+int64(time.Second), never)
-	patience := 3*w.plan.config.SleepAfter + 4*w.plan.config.ElectionTimeout
+	patience := 3*w.plan.config.SleepAfter + 4*w.plan.longestTimeout()
 	if !w.runUntil(w.now+int64(patience), w.allAsleep) {
 		w.unhealed("not all groups fall asleep: %s", w.describeGroups())
 		return false
@@ -88,7 +88,7 @@ func (g *groupModel) tryTransfer() {
 	w := g.w
 	var last error
 	for range 3 {
-		w.runUntil(w.now+int64(10*w.plan.config.ElectionTimeout), func() bool { return g.leader() != nil })
+		w.runUntil(w.now+int64(10*w.plan.longestTimeout()), func() bool { return g.leader() != nil })
 		from := g.leader()
 		if from == nil {
 			break
@@ -107,7 +107,7 @@ func (g *groupModel) tryTransfer() {
 		if last == nil {
 			return
 		}
-		w.runUntil(w.now+int64(4*w.plan.config.ElectionTimeout), never) // another transfer may be in progress
+		w.runUntil(w.now+int64(4*w.plan.longestTimeout()), never) // another transfer may be in progress
 		if g.leader() == to {
 			return // on slow nodes this takes longer than the caller waits
 		}
@@ -159,7 +159,7 @@ func (g *groupModel) tryElect() {
 			s.node.busy()
 		}
 	}
-	if !w.runUntil(w.now+int64(10*w.plan.config.ElectionTimeout), func() bool { return g.leader() != nil }) {
+	if !w.runUntil(w.now+int64(10*w.plan.longestTimeout()), func() bool { return g.leader() != nil }) {
 		g.unhealed("group %d sleeps without a leader, and elects none when it is called: %s", g.id, w.describeGroups())
 	}
 }
@@ -239,7 +239,7 @@ func (g *groupModel) tryWake() {
 	}
 	n.host.Calls.Grant(g.id, func(engine.ReadGrant, error) {})
 	n.busy()
-	knows := w.runUntil(w.now+int64(time.Second+4*w.plan.config.ElectionTimeout), func() bool {
+	knows := w.runUntil(w.now+int64(time.Second+4*w.plan.longestTimeout()), func() bool {
 		known = known && !slices.ContainsFunc(g.replicas, forgets)
 		info, _ := n.host.Directory.Info(g.id)
 		return info.Leader != 0

@@ -31,6 +31,9 @@ func (f *fleetRun) configure() {
 	n, c := f.names[f.random.IntN(len(f.names))], f.plan.config
 	switch f.random.IntN(5) {
 	case 0:
+		if f.plan.switchesLeases {
+			c = f.plan.drawLease(f.random)
+		}
 		c.MaxSessions = 100 + f.random.IntN(1000)
 		f.actAnywhere(func(ctx context.Context, api *fleet.Node) { _ = api.UpdateGroup(ctx, n.text, c) })
 	case 1, 2:

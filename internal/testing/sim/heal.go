@@ -28,7 +28,7 @@ func (w *world) heal() {
 		w.unhealed("not all nodes are up: %s", w.describeNodes())
 		return
 	}
-	timeout := 2 * w.plan.config.ElectionTimeout
+	timeout := 2 * w.plan.longestTimeout()
 	if !w.runUntil(w.now+int64(5*timeout)+int64(time.Second), w.allLed) {
 		w.unhealed("no leader within five election timeouts: %s", w.describeGroups())
 		return

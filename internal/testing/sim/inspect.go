@@ -50,6 +50,9 @@ func (n *node) inspect() {
 		if after.lease > 0 && after.term < g.newest {
 			g.checkLease(n, core)
 		}
+		if w.plan.switchesLeases {
+			g.checkPromises()
+		}
 		*before = after
 	}
 }

@@ -27,3 +27,21 @@ func TestHazard295_QuietLeasesHold(t *testing.T) {
 		return p
 	})
 }
+
+// Leases are turned on and off while they are attacked. Half of the groups begin without one, so that only the records of their members know of it.
+func TestHazard370_LeasesChangeUnderAttack(t *testing.T) {
+	t.Parallel()
+	wanted := []string{"leases turned on", "leases turned off", "attacked lease", "lease reads at a quiet leader"}
+	holdUntil(t, 10, wanted, func(seed uint64) Plan {
+		faults := Lease | Drift | Compact | [...]Faults{Stall, Pause | Transfer | Crash, Power | Sleep, Change | Delay, Deploy | Sleep | Drop}[seed/2%5]
+		p := NewPlan(Groups, seed, faults, Sound)
+		p.Faults, p.hot, p.upgrade, p.switchesLeases = faults, 0, false, true
+		p.Size, p.members = Size{Nodes: 4, Groups: 1, Clients: 2}, 3
+		p.think, p.pace, p.Duration, p.applyLag = 60*time.Millisecond, 4*time.Second, time.Minute, 20*time.Millisecond
+		p.config = group.Config{SleepAfter: time.Second, UnloadAfter: time.Millisecond, SnapshotFactor: 1, SnapshotLeast: 1000}.WithDefaults()
+		if seed%2 == 1 {
+			p.config.LeaseDrift = 200 * time.Millisecond
+		}
+		return p
+	})
+}

@@ -46,6 +46,8 @@ type Plan struct {
 	upgrade        bool          // nodes get a program with newer rules when they restart
 	olderRulesFor  time.Duration // nodes that start before this time know only the rules of release 5
 
+	switchesLeases bool // an operator changes the leases and timeouts of groups
+
 	// Of fleets alone.
 	copyRate                int64 // rowstore.Options.CopyRate
 	zones, founders         int
@@ -170,6 +172,7 @@ func NewPlan(level Level, seed uint64, allowed Faults, broken Broken) Plan {
 	if (seed%7 == 2 || seed%7 == 5) && allowed&Sleep != 0 && broken == Sound {
 		p.mostlyQuiet()
 	}
+	p.switchesLeases = seed > 1000 && seed%29 == 10 && p.Faults&Lease != 0 && broken == Sound // the first seeds stay as they are
 	return p
 }
 

@@ -47,7 +47,7 @@ func (g *groupModel) tryQuiet(disturbance int) {
 		return // followers that have stayed unloaded elect a leader only when they are called
 	}
 	w.result.Counts["quiet groups disturbed"]++
-	term, follower, patience := g.newest, g.another(leader), time.Second+8*w.plan.config.ElectionTimeout
+	term, follower, patience := g.newest, g.another(leader), time.Second+8*w.plan.longestTimeout()
 	what, mended := "", func() bool { return g.newest > term }
 	switch disturbance {
 	case 0:

@@ -63,6 +63,7 @@ func (w *world) run() {
 		w.startGroups()
 	}
 	w.disturb()
+	w.switchLeases()
 	w.runUntil(int64(p.Duration), func() bool { return p.Steps > 0 && w.result.Steps >= p.Steps })
 	if w.failure == nil {
 		if w.fleet != nil {

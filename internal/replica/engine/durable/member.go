@@ -21,6 +21,7 @@ type Member struct {
 	voted, savedVote atomic.Pointer[Vote]
 	mark             atomic.Pointer[StoredMark] // the newest one
 	differs          atomic.Pointer[string]     // see Record.Differs
+	lease            atomic.Pointer[Lease]      // see Record.Lease
 	damaged          atomic.Bool                // the snapshot is
 
 	mu         sync.Mutex // held while the store is written for this member
@@ -38,6 +39,7 @@ var (
 func (m *Member) Init(d *Disk, spec *Spec, r *Record) {
 	m.disk, m.spec = d, spec
 	m.differs.Store(r.Differs)
+	m.lease.Store(r.Lease)
 	m.voted.Store(&noVote)
 	m.savedVote.Store(&noVote)
 	m.mark.Store(&noMark)
@@ -120,7 +122,7 @@ func (m *Member) NoteVote(s consensus.HardState) {
 	}
 }
 
-// SaveRecord records whether the member is fenced, differs from the others or has nothing to do, so that a restart does not change it.
+// SaveRecord records whether the member is fenced, differs from the others or has nothing to do, and its lease, so that a restart does not change it.
 func (m *Member) SaveRecord(fenced func() uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -131,7 +133,7 @@ func (m *Member) SaveRecord(fenced func() uint64) error {
 		return fmt.Errorf("group %q: the member's record could not be read: %w", m.spec.Name, store.ErrCorrupt)
 	}
 	mark := m.mark.Load()
-	r := Record{Spec: *m.spec, Fenced: fenced(), Differs: m.differs.Load(), Idle: mark.Index}
+	r := Record{Spec: *m.spec, Fenced: fenced(), Differs: m.differs.Load(), Idle: mark.Index, Lease: m.lease.Load()}
 	if mark.Due.Time != 0 {
 		r.Due = &mark.Due
 	}

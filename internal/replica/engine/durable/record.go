@@ -43,6 +43,7 @@ type Record struct {
 	Differs *string    `msgpack:"differs,omitempty"` // why the member was stopped for good
 	Idle    uint64     `msgpack:"idle,omitempty"`    // see IdleMark
 	Due     *store.Due `msgpack:"due,omitempty"`
+	Lease   *Lease     `msgpack:"lease,omitempty"` // nil unless it has changed since Spec.Config
 }
 
 // Key returns the member's key in the store.

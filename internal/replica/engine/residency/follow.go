@@ -96,7 +96,7 @@ func (t *Table[M]) Follow(g ident.GroupID, m *consensus.Message, admit func(Unlo
 	}
 	end := m.Index + uint64(len(m.Entries))
 	switch {
-	case m.Kind == consensus.MsgHeartbeat && m.Commit <= row.Last():
+	case m.Kind == consensus.MsgHeartbeat && m.Commit <= row.Last() && m.HintIndex <= c.Promise: // only a core declines a promise
 		if f.State = t.commit(row, m.Commit); m.Context != 0 { // else it only tells of a commit
 			f.Reply = consensus.Message{Kind: consensus.MsgHeartbeatReply, From: m.To, To: m.From, Term: m.Term, Context: m.Context}
 		}

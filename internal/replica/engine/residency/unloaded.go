@@ -43,6 +43,7 @@ type Common struct {
 	Member     ident.MemberID
 	Term       uint64
 	Vote       consensus.MemberID // in that term; known only if it Follows
+	Promise    uint64             // see consensus.Core.PromiseTicks; known only if it Follows
 	Leader     consensus.MemberID // of the term, 0 if the group has to elect one
 	LeaderNode ident.NodeID
 	LeaderBoot uint64 // of the leader's process

@@ -1,0 +1,41 @@
+package durable
+
+import (
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// Lease has the settings on which a lease depends. It is zero for a group without a lease.
+type Lease struct {
+	Heartbeat time.Duration `msgpack:"h,omitempty"`
+	Election  time.Duration `msgpack:"e,omitempty"` // for so long the member promises not to vote
+	Drift     time.Duration `msgpack:"d,omitempty"`
+}
+
+// LeaseOf returns the lease of a configuration.
+func LeaseOf(c group.Config) Lease {
+	if c.LeaseDrift == 0 {
+		return Lease{}
+	}
+	c = c.WithDefaults()
+	return Lease{c.HeartbeatInterval, c.ElectionTimeout, c.LeaseDrift}
+}
+
+// ChangedLease returns Record.Lease.
+func (m *Member) ChangedLease() *Lease { return m.lease.Load() }
+
+// SetChangedLease sets Record.Lease for the next SaveRecord.
+func (m *Member) SetChangedLease(l *Lease) { m.lease.Store(l) }
+
+// WithLease returns the configuration with which the member's core starts: the group's first one, with the lease that the record has.
+func (m *Member) WithLease(first group.Config) group.Config {
+	switch l := m.lease.Load(); {
+	case l == nil:
+	case l.Drift == 0:
+		first.LeaseDrift = 0
+	default:
+		first.HeartbeatInterval, first.ElectionTimeout, first.LeaseDrift = l.Heartbeat, l.Election, l.Drift
+	}
+	return first
+}
