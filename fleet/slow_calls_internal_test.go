@@ -97,3 +97,34 @@ func TestAGroupThatTopLeavesOutTakesNoRowOfIt(t *testing.T) {
 		t.Errorf("without group %s: %+v", first, rest)
 	}
 }
+
+func TestTopShowsSlowQueriesThatPanicOrHaveNoGroup(t *testing.T) {
+	var h *hurried
+	const delay = 300 * time.Millisecond
+	cart := group.DefineObject("cart", func() *int { return new(int) }).OnDemand(group.OnDemand{})
+	get := group.Query0(cart, "get", func(*int) (int, error) {
+		h.ahead.Add(int64(delay))
+		return 0, nil
+	})
+	machine := group.Define("machine", func() *int { return new(int) })
+	begin := group.Command0(machine, "begin", func(*int) (int, error) { return 0, nil })
+	fail := group.Query0(machine, "fail", func(*int) (int, error) {
+		h.ahead.Add(int64(delay))
+		panic("a bug")
+	})
+	h = startHurried(t, Config{}, cart, machine)
+	ctx := t.Context()
+	_, err := get.Call(ctx, h, "absent")
+	h.must(err)
+	h.must(h.AddConsensusGroup(ctx, "g", 1, machine))
+	_, err = begin.Call(ctx, h, "g")
+	h.must(err)
+	if _, err = fail.Call(ctx, h, "g"); err == nil {
+		t.Fatal("the query has not failed")
+	}
+	for _, want := range []view.SlowOperation{{Type: "cart", Operation: "get", Kind: "query"}, {Type: "machine", Operation: "fail", Kind: "query"}} {
+		if got := h.awaitSlow(ctx, want).Slowest; got.Code < delay.Seconds() {
+			t.Errorf("%s: %+v", want.Operation, got)
+		}
+	}
+}

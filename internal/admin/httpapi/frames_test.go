@@ -33,7 +33,7 @@ func TestFramesOfHTTP2AreSmall(t *testing.T) {
 		}
 		return b
 	}
-	const settingsFrame, maxFrameSize = 4, 5 // RFC 9113, section 6.5
+	const maxFrameSize = 5 // RFC 9113, section 6.5
 	io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
 	head := read(9)
 	if head[3] != settingsFrame {

@@ -23,13 +23,13 @@ const (
 )
 
 // heads limits the memory of the heads that no stay counts. Their tokens are unknown or wrong, so there are no shares. At the limit it closes the
-// connection that has held its memory longest: a good request does so only for a moment. A connection is safe while a stay counts a request on it.
+// connection that has held its memory longest: a good request does so only for a moment. A connection is safe while stays count all requests on it.
 type heads struct {
 	log *loglimit.Log
 
 	mu      sync.Mutex
 	used    int64
-	holders list.List // of *meteredConn, the oldest first
+	holders list.List // of *headHolder, the oldest first
 }
 
 type meteredListener struct {
@@ -43,7 +43,9 @@ func (l meteredListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &meteredConn{Conn: conn, heads: l.heads, tls: l.tls}, nil
+	c := &meteredConn{Conn: conn, heads: l.heads, tls: l.tls}
+	c.conn = c
+	return c, nil
 }
 
 type headPhase uint8
@@ -64,6 +66,12 @@ type meteredConn struct {
 
 	// These are guarded by heads.mu.
 	phase headPhase
+	headHolder
+}
+
+// A headHolder is memory that closing a connection frees. It is guarded by heads.mu.
+type headHolder struct {
+	conn  *meteredConn
 	held  int64
 	place *list.Element
 }
@@ -160,9 +168,10 @@ func (c *meteredConn) update(change func()) {
 		change()
 	}
 	for h.used > maxHeadMemory {
-		oldest := h.holders.Front().Value.(*meteredConn)
-		oldest.enter(headClosed)
-		surplus = append(surplus, oldest)
+		oldest := h.holders.Front().Value.(*headHolder)
+		oldest.hold(0)
+		oldest.conn.enter(headClosed)
+		surplus = append(surplus, oldest.conn)
 	}
 	h.mu.Unlock()
 	for _, conn := range surplus {
@@ -177,14 +186,14 @@ func (c *meteredConn) enter(p headPhase) {
 	c.hold(0)
 }
 
-func (c *meteredConn) hold(bytes int64) {
-	h := c.heads
+func (o *headHolder) hold(bytes int64) {
+	h := o.conn.heads
 	switch {
-	case c.held == 0 && bytes > 0:
-		c.place = h.holders.PushBack(c)
-	case c.held > 0 && bytes == 0:
-		h.holders.Remove(c.place)
+	case o.held == 0 && bytes > 0:
+		o.place = h.holders.PushBack(o)
+	case o.held > 0 && bytes == 0:
+		h.holders.Remove(o.place)
 	}
-	h.used += bytes - c.held
-	c.held = bytes
+	h.used += bytes - o.held
+	o.held = bytes
 }

@@ -56,7 +56,7 @@ func (s *Server) routes() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		meterFor(r).parsed(r)
 		s.connections.limitBody(w, r) // also for what the mux answers by itself
-		mux.ServeHTTP(w, r)
+		mux.ServeHTTP(w, meterStream(w, r))
 	})
 }
 
@@ -201,6 +201,7 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 	if !p.open {
 		y := &stay{server: s, user: quota.UserOf(r.Context(), r.PathValue("name")), watch: p.events}
 		defer y.end()
+		defer streamOf(r).count(true)
 		if err := y.begin(p, method, r); err != nil {
 			meterFor(r).refused(r)
 			return err

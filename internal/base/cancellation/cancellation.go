@@ -36,6 +36,12 @@ func (l *Log) Add(t Ticket) {
 	l.added.Add(1)
 }
 
+// Lost notes that the node is gone through which some queries have come, see Caller.Via.
+func (l *Log) Lost(node uint64) { l.Add(Ticket{Sender: node, Number: allNumbers}) }
+
+// allNumbers in a ticket stands for all queries that have come through its sender.
+const allNumbers = 1<<64 - 1
+
 // Caller returns the caller of a query that has just arrived. Tickets that were added earlier do not count for it.
 func (l *Log) Caller(ctx context.Context, t Ticket) Caller {
 	return Caller{Context: ctx, log: l, ticket: t, seen: l.added.Load()}
@@ -46,6 +52,8 @@ type Caller struct {
 	context.Context
 	// Overtime is how much longer than the deadline of the query's context the caller waits, while a leader is working on the query.
 	Overtime time.Duration
+	// Via is the node that has sent the query here, 0 for a client.
+	Via uint64
 
 	log    *Log
 	ticket Ticket
@@ -75,7 +83,8 @@ func (c *Caller) Left() error {
 		l.mu.Lock()
 		added := l.added.Load()
 		for i := max(c.seen, added-uint64(len(l.recent))); i < added && !c.left; i++ {
-			c.left = l.recent[i%remembered] == c.ticket
+			t := l.recent[i%remembered]
+			c.left = t == c.ticket || c.Via != 0 && t == Ticket{c.Via, allNumbers}
 		}
 		c.seen = added
 		l.mu.Unlock()

@@ -118,5 +118,6 @@ const (
 	TransactionFunctions Feature = 6 // the steps of a transaction can require the answers that a function has seen, and objects can be held for it
 	GlobalIndexes        Feature = 6 // objects keep indexes across objects, and the catalog records them
 	LeaseChanges         Feature = 6 // the lease of a group can change, because followers decline a promise that they cannot keep
+	CanceledWatches      Feature = 6 // a poll of a watch has a ticket, so that its query stops when the watcher leaves
 	EditContinuity       Feature = 6 // the result of an edit tells whether earlier batches of its import are still there
 )

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"runtime"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -85,16 +86,31 @@ func (q *routedQueries) help(ctx context.Context) {
 	}
 }
 
+// caller returns the caller of a query or watch that has just come from another node.
+func (q *routedQueries) caller(ctx context.Context, from ident.NodeID, ticket cancellation.Ticket) cancellation.Caller {
+	c := q.gaveUp.Caller(ctx, ticket)
+	c.Via = uint64(from)
+	return c
+}
+
+// answerUnlessLeft is answer for a query that may have been stopped. If only a connection to its node was lost, the caller still waits, and must ask again.
+func answerUnlessLeft(body []byte, err error) []byte {
+	if errors.Is(err, context.Canceled) {
+		err = engine.ErrStopped
+	}
+	return answer(body, err)
+}
+
 // ask accepts a query from another node.
-func (q *routedQueries) ask(ctx context.Context, g ident.GroupID, ticket cancellation.Ticket, query []byte, reply func([]byte)) {
+func (q *routedQueries) ask(g ident.GroupID, caller cancellation.Caller, query []byte, reply func([]byte)) {
 	if q.server.Exec.Context().Err() != nil {
 		reply(rpc.AnswerFor(engine.ErrStopped))
 		return
 	}
-	j := &queryJob{group: g, query: query, caller: q.gaveUp.Caller(ctx, ticket), reply: reply}
+	j := &queryJob{group: g, query: query, caller: caller, reply: reply}
 	if typedef.IsTrial(query) {
-		done := func(result []byte, err error) { reply(answer(protocol.EncodeQueryResult(result, err))) }
-		q.server.Calls.Try(g, query, j.caller.Left, timing.TraceOf(ctx), done)
+		done := func(result []byte, err error) { reply(answerUnlessLeft(protocol.EncodeQueryResult(result, err))) }
+		q.server.Calls.Try(g, query, j.caller.Left, timing.TraceOf(caller.Context), done)
 		return
 	}
 	q.server.Calls.GrantFor(g, query, func(grant engine.ReadGrant, err error) {
@@ -114,11 +130,11 @@ func (q *routedQueries) ask(ctx context.Context, g ident.GroupID, ticket cancell
 func (q *routedQueries) answer(j *queryJob, substitute engine.Substitute) {
 	s := q.server
 	if err := j.caller.Left(); err != nil {
-		j.reply(rpc.AnswerFor(err))
+		j.reply(answerUnlessLeft(nil, err))
 		return
 	}
 	body, err := protocol.EncodeQueryResult(s.Calls.QueryOnWorker(s.Calls.AfterGrant(&j.caller, &j.grant), j.group, j.query, substitute))
-	if s.Calls.Expired(j.grant) {
+	if !errors.Is(err, context.Canceled) && s.Calls.Expired(j.grant) {
 		s.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { // a worker must not wait for a quorum
 			if s.Calls.Holds(ctx, j.grant) {
 				return body, err
@@ -127,5 +143,5 @@ func (q *routedQueries) answer(j *queryJob, substitute engine.Substitute) {
 		})
 		return
 	}
-	j.reply(answer(body, err))
+	j.reply(answerUnlessLeft(body, err))
 }

@@ -87,7 +87,7 @@ func (s *Server) Connected(node ident.NodeID, boot uint64) {
 }
 
 // Disconnected implements wire.Handler.
-func (s *Server) Disconnected(ident.NodeID) {}
+func (s *Server) Disconnected(node ident.NodeID) { s.queries.gaveUp.Lost(uint64(node)) }
 
 // Calling implements wire.Witness.
 func (s *Server) Calling(from ident.NodeID, boot uint64) { s.Control.Cuts.Heard(from, boot) }
@@ -144,14 +144,15 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 			return err
 		}
 		ctx, reply := s.Router.TraceQuery(g, caller, reply)
-		s.queries.ask(ctx, g, ticket, query, reply)
-	case rpc.OpWatch:
-		g, known, query, err := rpc.DecodeWatch(b)
+		s.queries.ask(g, s.queries.caller(ctx, from, ticket), query, reply)
+	case rpc.OpWatch, rpc.OpTicketWatch:
+		g, ticket, known, query, err := rpc.DecodeWatch(b)
 		if err != nil {
 			return err
 		}
-		s.Calls.Watch(g, query, known, func(a watch.Answer, err error) {
-			reply(answer(rpc.EncodeWatched(a), err))
+		watcher := s.queries.caller(context.Background(), from, ticket)
+		s.Calls.Watch(g, query, known, watcher.Left, func(a watch.Answer, err error) {
+			reply(answerUnlessLeft(rpc.EncodeWatched(a), err))
 		})
 	case rpc.OpReadIndex:
 		g, confirms, err := rpc.DecodeGroup(b)

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
@@ -61,6 +62,7 @@ type readRequest struct {
 	member *member
 	done   func(ReadGrant, error)
 	kind   readKind
+	at     int64 // monotonic time at which it was posted
 }
 
 type inMessage struct {
@@ -149,6 +151,7 @@ func (l *eventLoop) read(r readRequest) error {
 	if l.host.Directory.LeavesToOthers(r.member.spec.Group) {
 		return &NotLeaderError{Group: r.member.spec.Name}
 	}
+	r.at = scheduler.Elapsed(l.host.exec)
 	return l.post(logentry.ItemOverhead, func(in *inbox) { in.reads = append(in.reads, r) })
 }
 

@@ -227,6 +227,9 @@ func (l *eventLoop) handle(in *inbox) {
 	}
 	for i := range in.reads {
 		r := &in.reads[i]
+		if waited := l.now() - r.at; waited > int64(noticeableWait) {
+			r.done = afterWaiting(waited, r.done)
+		}
 		if !r.member.running() {
 			if r.member.applier.Unloaded() {
 				l.host.Calls.grant(r.member.spec.Group, r.kind, r.done)

@@ -88,11 +88,11 @@ func (h *Calls) grant(g ident.GroupID, kind readKind, done func(ReadGrant, error
 			done(grant, nil)
 			return
 		}
-		err = m.loop.read(readRequest{m, done, kind})
+		err = m.loop.read(readRequest{member: m, done: done, kind: kind})
 	}
 	if err != nil {
 		began := h.exec.Monotonic()
-		h.loader.afterLoad(g, logentry.ItemOverhead, err, func() { h.grant(g, kind, h.afterLoading(began, done)) }, func(err error) { done(ReadGrant{}, err) })
+		h.loader.afterLoad(g, logentry.ItemOverhead, err, func() { h.grant(g, kind, afterWaiting(h.exec.Monotonic()-began, done)) }, func(err error) { done(ReadGrant{}, err) })
 	}
 }
 
@@ -324,7 +324,8 @@ func (rs *reads) failReads(err error) {
 }
 
 // QueryNew answers a query from the state of a new machine, for a group that does not exist.
-func (h *Calls) QueryNew(name string, query func(name string, now time.Time, q []byte) ([]byte, error), q []byte) (result []byte, err error) {
+func (h *Calls) QueryNew(name, typeName string, query func(name string, now time.Time, q []byte) ([]byte, error), q []byte) (result []byte, err error) {
+	defer h.timeNew(name, typeName, q, scheduler.Elapsed(h.exec))
 	h.calls.Run(0, name, applier.OnStuck(nil), func(slot *watchdog.Slot) {
 		slot.Set(watchdog.Query, []byte(typedef.Operation(q)), 0)
 		result, err = h.appliers.AnswerQuery(name, feature.Newest, func(q []byte) ([]byte, error) { return query(name, h.clock.Now().UTC(), q) }, q)
@@ -338,7 +339,7 @@ func (h *Calls) QueryUnused(name, typeName string, q []byte) (result []byte, kno
 	if !known {
 		return nil, false, nil
 	}
-	result, err = h.QueryNew(name, func(name string, now time.Time, q []byte) ([]byte, error) {
+	result, err = h.QueryNew(name, typeName, func(name string, now time.Time, q []byte) ([]byte, error) {
 		return program.QueryNew(t, name, now, q)
 	}, q)
 	return result, true, err

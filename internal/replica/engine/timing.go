@@ -61,9 +61,9 @@ func (q *proposalQueue) reportDropped(m *member, p *proposal) {
 
 // grantWaits is what a query has waited for until its ReadGrant.
 type grantWaits struct {
-	at                    int64 // monotonic time of the grant
-	load, quorum, applied time.Duration
-	locked                bool // applied includes the wait for a transaction
+	at                     int64 // monotonic time of the grant
+	early, quorum, applied time.Duration
+	locked                 bool // applied includes the wait for a transaction
 }
 
 // waits returns those of a round that is granted now.
@@ -78,10 +78,10 @@ func (h *Calls) AfterGrant(ctx context.Context, g *ReadGrant) context.Context {
 	}
 	r, w := h.Timing(), &g.waits
 	queued := time.Duration(scheduler.Elapsed(h.exec) - w.at)
-	if !r.Slow(10*(w.load+w.quorum+w.applied+queued)) && timing.ProgressOf(ctx) == nil {
+	if !r.Slow(10*(w.early+w.quorum+w.applied+queued)) && timing.ProgressOf(ctx) == nil {
 		return ctx
 	}
-	ctx = r.Waited(ctx, timing.Queue, w.load)
+	ctx = r.Waited(ctx, timing.Queue, w.early)
 	ctx = r.Waited(ctx, timing.Quorum, w.quorum)
 	ctx = r.Waited(ctx, inflight.WaitPhase(w.locked), w.applied)
 	return r.Waited(ctx, timing.Queue, queued)
@@ -92,11 +92,27 @@ func (h *Calls) Waited(ctx context.Context, p timing.Phase, since int64) context
 	return h.Timing().Waited(ctx, p, time.Duration(scheduler.Elapsed(h.exec)-since))
 }
 
-// afterLoading is called when a member is loaded. It makes the grant that done gets include the wait, which began at a monotonic time.
-func (h *Calls) afterLoading(began int64, done func(ReadGrant, error)) func(ReadGrant, error) {
-	took := time.Duration(h.exec.Monotonic() - began)
+// noticeableWait is how long a query must have waited for its event loop before that is worth an allocation.
+const noticeableWait = time.Millisecond
+
+// afterWaiting makes the grant that done gets include the nanoseconds for which the query has waited for its member's load or event loop.
+func afterWaiting(nanos int64, done func(ReadGrant, error)) func(ReadGrant, error) {
 	return func(g ReadGrant, err error) {
-		g.waits.load += took
+		g.waits.early += time.Duration(nanos)
 		done(g, err)
 	}
+}
+
+// timeNew records a query to a group that does not exist, if it was slow. It began at a monotonic time.
+func (h *Calls) timeNew(name, typeName string, q []byte, began int64) {
+	took := time.Duration(scheduler.Elapsed(h.exec) - began)
+	if !h.Timing().Slow(took) {
+		return
+	}
+	c := timing.Call{Kind: timing.Query, Group: name, Type: typeName}
+	if h.HasOperations(typeName) {
+		c.Operation = timing.Name([]string{typedef.Operation(q)})
+	}
+	c.Add(timing.Code, took)
+	h.Timing().Record(&c)
 }

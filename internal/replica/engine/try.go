@@ -126,7 +126,7 @@ func (r *trialRun) report(grant *ReadGrant, began int64) {
 	a, waits := &grant.member.applier, &grant.waits
 	c := a.Describe(timing.Trial, r.trial.Operation())
 	c.Rows = applier.RowsOf(r.used)
-	c.Add(timing.Queue, waits.load)
+	c.Add(timing.Queue, waits.early)
 	c.Add(timing.Quorum, waits.quorum)
 	c.Add(inflight.WaitPhase(waits.locked), waits.applied)
 	c.Add(timing.Queue, time.Duration(began-r.received)-c.Took())

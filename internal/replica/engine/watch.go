@@ -12,27 +12,27 @@ import (
 // gets a linearizable one at once. Answers never come from a state before known.Index. This node's member must lead. When it
 // no longer does, done gets the error that says so.
 //
-// done is called exactly once, from any goroutine, and must not block.
-func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, done func(watch.Answer, error)) {
+// left is as for watch.Table.Poll. done is called exactly once, from any goroutine, and must not block.
+func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, left func() error, done func(watch.Answer, error)) {
 	if known.Index == 0 {
 		h.grant(g, readForWatch, func(grant ReadGrant, err error) {
 			if err != nil {
 				done(watch.Answer{}, err)
 				return
 			}
-			grant.member.startPoll(query, watch.Known{Index: grant.Index}, done)
+			grant.member.startPoll(query, watch.Known{Index: grant.Index}, left, done)
 		})
 		return
 	}
 	refuse := func(err error) { done(watch.Answer{}, err) }
-	again := func() { h.Watch(g, query, known, done) }
+	again := func() { h.Watch(g, query, known, left, done) }
 	m, err := h.leading(g)
 	if err == nil && !m.loop.call(func() {
 		if m.applier.Unloaded() {
 			again()
 			return
 		}
-		m.startPoll(query, known, done)
+		m.startPoll(query, known, left, done)
 	}) {
 		err = ErrStopped
 	}
@@ -42,7 +42,7 @@ func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, done fun
 }
 
 // startPoll runs on the event loop, which also ends the polls when the member no longer leads. So no poll is forgotten.
-func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answer, error)) {
+func (m *member) startPoll(query []byte, known watch.Known, left func() error, done func(watch.Answer, error)) {
 	switch {
 	case !m.running():
 		done(watch.Answer{}, m.applier.Ended())
@@ -54,10 +54,10 @@ func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answ
 		return
 	}
 	m.upkeep.noteUse(m)
-	m.applier.Queries.Poll(query, known, func(a watch.Answer, err error) {
+	m.applier.Queries.Poll(query, known, left, func(a watch.Answer, err error) {
 		if err != applier.ErrLifeEnded {
 			done(a, err)
-		} else if !m.loop.call(func() { m.host.Calls.Watch(m.spec.Group, query, known, done) }) {
+		} else if !m.loop.call(func() { m.host.Calls.Watch(m.spec.Group, query, known, left, done) }) {
 			done(a, ErrStopped)
 		}
 	})

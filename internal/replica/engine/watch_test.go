@@ -37,7 +37,7 @@ type polled struct {
 // poll watches the query of a sum through its leader.
 func (c *cluster) poll(known watch.Known) <-chan polled {
 	ended := make(chan polled, 1)
-	c.host(c.leader(g1)).Calls.Watch(g1, nil, known, func(a watch.Answer, err error) { ended <- polled{a, err} })
+	c.host(c.leader(g1)).Calls.Watch(g1, nil, known, c.t.Context().Err, func(a watch.Answer, err error) { ended <- polled{a, err} })
 	return ended
 }
 
@@ -184,7 +184,7 @@ func TestWatchersOfAGroupThatEndsItself(t *testing.T) {
 	_, _ = typ.rung.Call(t.Context(), capturing{take: func(b []byte) { query = b }}, "g1")
 	poll := func(known watch.Known) polled {
 		ended := make(chan polled, 1)
-		c.host(c.leader(1)).Calls.Watch(1, query, known, func(a watch.Answer, err error) { ended <- polled{a, err} })
+		c.host(c.leader(1)).Calls.Watch(1, query, known, t.Context().Err, func(a watch.Answer, err error) { ended <- polled{a, err} })
 		return <-ended
 	}
 	first := poll(watch.Known{})
@@ -213,7 +213,7 @@ func TestAPollThatWaitsGetsTheLastStateOfAGroupThatLingers(t *testing.T) {
 	c.leader(g1)
 	ended := make(chan polled, 1)
 	poll := func(known watch.Known) {
-		c.host(1).Calls.Watch(g1, query, known, func(a watch.Answer, err error) { ended <- polled{a, err} })
+		c.host(1).Calls.Watch(g1, query, known, t.Context().Err, func(a watch.Answer, err error) { ended <- polled{a, err} })
 	}
 	poll(watch.Known{})
 	first := <-ended

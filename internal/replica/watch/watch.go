@@ -72,8 +72,8 @@ type Config struct {
 	Memory *quota.Bound                // of the node, see MaxBytes
 	Go     func(func(context.Context)) // starts a goroutine, whose context ends when the node closes
 	// Query runs a query. It returns the zero Result if the state is still that of index, or is between two commands of an entry. It is never
-	// called concurrently.
-	Query func(query string, index uint64) (Result, error)
+	// called concurrently. ctx.Err reports that all watchers of the query have left, and the result is ignored then.
+	Query func(ctx context.Context, query string, index uint64) (Result, error)
 }
 
 // New returns an empty table.
@@ -123,6 +123,7 @@ type watchedAnswer struct {
 type poll struct {
 	known Known
 	until int64 // monotonic time
+	left  func() error
 	done  func(Answer, error)
 }
 
@@ -145,8 +146,11 @@ func (w *watchedQuery) end(p *poll) bool {
 
 // Poll calls done when the answer to a query differs from the known one, or after PollTime. Answers never come from a state before
 // known.Index. done is called exactly once, from any goroutine, and must not block or call the table.
-func (t *Table) Poll(query []byte, known Known, done func(Answer, error)) {
-	p := &poll{known: known, done: done}
+//
+// left returns an error once the watcher has left, and is never called concurrently. If all watchers of a query leave while it runs, it is stopped, and
+// their polls end with these errors.
+func (t *Table) Poll(query []byte, known Known, left func() error, done func(Answer, error)) {
+	p := &poll{known: known, left: left, done: done}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	w := t.byQuery[string(query)]
@@ -260,8 +264,14 @@ func (t *Table) keep(wanted func(*watchedQuery) bool) {
 // compute computes the queries that are due, and ends the polls for which it has another answer.
 func (t *Table) compute(ctx context.Context) {
 	for w := t.next(); w != nil; w = t.next() {
-		now, took, err := t.answer(w.query, w.newest) // only this goroutine changes w.newest
+		run := &queryRun{Context: context.Background(), table: t, watched: w}
+		now, took, err := t.answer(run, w.query, w.newest) // only this goroutine changes w.newest
 		t.mu.Lock()
+		if run.stopped != nil {
+			t.afterStop(w)
+			t.mu.Unlock()
+			continue
+		}
 		if err == nil && t.byQuery[w.query] == w { // it was not forgotten meanwhile
 			err = t.makeRoom(w, now.body)
 		}
@@ -286,8 +296,8 @@ func (t *Table) compute(ctx context.Context) {
 }
 
 // answer computes the next answer of a query, and returns how long commands had to wait for it.
-func (t *Table) answer(query string, last watchedAnswer) (watchedAnswer, time.Duration, error) {
-	r, err := t.config.Query(query, last.index)
+func (t *Table) answer(ctx context.Context, query string, last watchedAnswer) (watchedAnswer, time.Duration, error) {
+	r, err := t.config.Query(ctx, query, last.index)
 	now := watchedAnswer{index: r.Index, closed: r.Closed, body: r.Body}
 	switch {
 	case err != nil:

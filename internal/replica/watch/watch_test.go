@@ -26,13 +26,13 @@ func unchanging(t *testing.T, body []byte) *Table {
 		Name: "g", Memory: quota.New(1000),
 		Exec:  clock{scheduler.System, time.Now()},
 		Go:    func(f func(context.Context)) { go f(t.Context()) },
-		Query: func(string, uint64) (Result, error) { return Result{Index: 1, Body: body}, nil },
+		Query: func(context.Context, string, uint64) (Result, error) { return Result{Index: 1, Body: body}, nil },
 	})
 }
 
 func await(table *Table, query string, known Known) (a Answer, err error) {
 	ended := make(chan struct{})
-	table.Poll([]byte(query), known, func(answer Answer, failure error) { a, err = answer, failure; close(ended) })
+	table.Poll([]byte(query), known, context.Background().Err, func(answer Answer, failure error) { a, err = answer, failure; close(ended) })
 	<-ended
 	return a, err
 }
@@ -65,6 +65,36 @@ func TestWatchedAnswersAreLimited(t *testing.T) {
 		table.Fail(context.Canceled)
 		if _, err := await(table, "another", Known{Index: 1}); err != nil {
 			t.Errorf("another query when nothing else is watched: %v", err)
+		}
+	})
+}
+
+func TestAQueryStopsOnlyWhenAllItsWatchersHaveLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table, rows := unchanging(t, nil), 0
+		table.config.Query = func(ctx context.Context, _ string, _ uint64) (Result, error) {
+			for range 10 {
+				if ctx.Err() != nil {
+					time.Sleep(time.Second)
+					return Result{Index: 1, Body: []byte("part")}, nil
+				}
+				rows++
+				time.Sleep(time.Second)
+			}
+			return Result{Index: 1, Body: []byte("all")}, nil
+		}
+		for _, stays := range []time.Duration{1500 * time.Millisecond, 3500 * time.Millisecond} {
+			ctx, cancel := context.WithTimeout(t.Context(), stays)
+			defer cancel()
+			table.Poll([]byte("q"), Known{Index: 1}, ctx.Err, func(_ Answer, err error) {
+				if err == nil {
+					t.Error("a watcher that has left gets an answer")
+				}
+			})
+		}
+		time.Sleep(4500 * time.Millisecond) // the query has noticed, and has not returned yet
+		if a, err := await(table, "q", Known{Index: 1}); err != nil || string(a.Body) != "all" || rows != 4+10 {
+			t.Errorf("a later watcher gets %q after %d rows: %v", a.Body, rows, err)
 		}
 	})
 }

@@ -80,7 +80,7 @@ func (w *Wire) Relay(b []byte, now time.Time, reply func([]byte)) {
 	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpQuery, rpc.OpReadIndex, rpc.OpCancelQuery:
 	case rpc.OpTicketQuery:
 		deadline = time.Time{} // its sender decides how long it may take, and cancels it
-	case rpc.OpWatch:
+	case rpc.OpWatch, rpc.OpTicketWatch:
 		deadline = deadline.Add(watch.PollTime)
 	default:
 		isCall = false

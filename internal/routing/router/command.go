@@ -227,10 +227,12 @@ func (c *commandCall) fallsBack(err error) bool {
 // a decision or a message is of use however late it comes.
 //
 // A node that starts among nodes of release 4 registers before it has recognized them. They would reject a timeout, and the node would then fail
-// with that error instead of saying which nodes are too old.
+// with that error instead of saying which nodes are too old. So a node without a catalog sends a timeout only to other groups.
 func (c *commandCall) limitWait(route cache.Route, o *calloption.Options) {
 	c.command.Timeout = 0
-	if !o.Request && (route.Leader == c.router.ID || c.router.Versions.FleetHas(feature.CommandTimeouts)) {
+	versions := c.router.Versions
+	known := versions.FleetHas(feature.CommandTimeouts) || !route.Group.IsCatalog() && versions.Assumes(feature.CommandTimeouts)
+	if !o.Request && (route.Leader == c.router.ID || known) {
 		c.command.Timeout = max(c.deadline.Sub(c.backoff.now()), 1)
 	}
 }

@@ -54,7 +54,7 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 		if onDemand == nil {
 			return nil, fmt.Errorf("it did not exist at %s: %w", history.Format(at), group.ErrNoGroup)
 		}
-		return r.Calls.QueryNew(name, func(name string, _ time.Time, q []byte) ([]byte, error) {
+		return r.Calls.QueryNew(name, o.Type, func(name string, _ time.Time, q []byte) ([]byte, error) {
 			return onDemand.Query(name, time.Unix(0, at).UTC(), q)
 		}, query)
 	}

@@ -74,7 +74,7 @@ func (r *Router) queryUnused(name, typeName string, query []byte) (result []byte
 // queryAbsent answers for a group that would be created on demand.
 func (r *Router) queryAbsent(name string, query []byte, o *calloption.Options) ([]byte, error) {
 	if !typedef.IsTrial(query) {
-		return r.Calls.QueryNew(name, o.OnDemand.Query, query)
+		return r.Calls.QueryNew(name, o.Type, o.OnDemand.Query, query)
 	}
 	result, known, err := r.Calls.TryNew(name, o.Type, query, true)
 	if !known {

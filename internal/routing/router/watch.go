@@ -13,6 +13,8 @@ import (
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/cancellation"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
@@ -101,7 +103,7 @@ func (w *watcher) tellNew(ctx context.Context, gone error) error {
 	if _, err := w.Retry(ctx, func(ctx context.Context) ([]byte, error) { return nil, w.mayReadNew(ctx, w.name, gone) }); err != nil {
 		return err
 	}
-	result, err := w.Calls.QueryNew(w.name, w.options.OnDemand.Query, w.query)
+	result, err := w.Calls.QueryNew(w.name, w.options.Type, w.options.OnDemand.Query, w.query)
 	body, err := protocol.EncodeQueryResult(result, err)
 	if err != nil {
 		return err
@@ -205,23 +207,44 @@ func (w *watcher) askNext(ctx context.Context) (first watch.Answer, err error) {
 // poll asks the leader for an answer other than the known one, see engine.Calls.Watch.
 func (r *Router) poll(ctx context.Context, route cache.Route, query []byte, known watch.Known, deadline time.Time) (watch.Answer, error) {
 	if route.Leader != r.ID {
-		a := r.ask(ctx, route, rpc.AppendWatch(nil, route.Group, known, query), deadline)
-		if a.err != nil {
-			return watch.Answer{}, a.err
-		}
-		return rpc.DecodeWatched(a.result)
+		return r.pollRemote(ctx, route, query, known, deadline)
 	}
 	type outcome struct {
 		answer watch.Answer
 		err    error
 	}
 	ended := make(chan outcome, 1)
-	r.Calls.Watch(route.Group, query, known, func(a watch.Answer, err error) { ended <- outcome{a, err} })
+	r.Calls.Watch(route.Group, query, known, func() error { return canceled(ctx) }, func(a watch.Answer, err error) { ended <- outcome{a, err} })
 	o, err := scheduler.Await(ctx, r.Exec, ended)
 	if err != nil {
 		return watch.Answer{}, err
 	}
 	return o.answer, o.err
+}
+
+// canceled returns the error of a watcher that has left. One whose deadline has passed may ask again, so its query goes on.
+func canceled(ctx context.Context) error {
+	if err := ctx.Err(); errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+// pollRemote is poll at another node.
+func (r *Router) pollRemote(ctx context.Context, route cache.Route, query []byte, known watch.Known, deadline time.Time) (watch.Answer, error) {
+	var ticket cancellation.Ticket
+	cancels := r.Versions.FleetHas(feature.CanceledWatches)
+	if cancels {
+		ticket = cancellation.Ticket{Sender: uint64(r.ID), Number: r.tickets.Add(1)}
+	}
+	a := r.ask(ctx, route, rpc.AppendWatch(nil, route.Group, ticket, known, query), deadline)
+	if a.err == nil {
+		return rpc.DecodeWatched(a.result)
+	}
+	if cancels && canceled(ctx) != nil {
+		r.Wire.CallAsync(route.Leader, rpc.AppendCancelQuery(nil, ticket), r.Exec.Now().Add(attemptTimeout), func([]byte, error) {})
+	}
+	return watch.Answer{}, a.err
 }
 
 // subscriptions are the watched queries of this node.

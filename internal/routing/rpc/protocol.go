@@ -15,6 +15,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
@@ -92,6 +93,7 @@ const (
 	OpRefuseNewer                         // as OpRefuse, for processes that release 5 still accepts
 	OpIndexRead                           // a globalindex.Read as a query, from a node that has no copy of the catalog
 	OpMembersDigest                       // a node: a digest of the members that the current catalog lists for it
+	OpTicketWatch                         // group(8) ticket(16) index(8) sum(16) query: an OpWatch that OpCancelQuery can cancel
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
@@ -193,22 +195,31 @@ func DecodeGroup(b []byte) (g ident.GroupID, body []byte, err error) {
 	return ident.GroupID(binary.LittleEndian.Uint64(b[1:])), b[GroupHead:], nil
 }
 
-const watchHead = GroupHead + 8 + 16
+const knownBytes = 8 + 16
 
-// AppendWatch appends an OpWatch request.
-func AppendWatch(dst []byte, g ident.GroupID, known watch.Known, query []byte) []byte {
-	dst = AppendGroup(dst, OpWatch, g, nil)
+// AppendWatch appends an OpTicketWatch request, or an OpWatch if the ticket is zero.
+func AppendWatch(dst []byte, g ident.GroupID, t cancellation.Ticket, known watch.Known, query []byte) []byte {
+	if t == (cancellation.Ticket{}) {
+		dst = AppendGroup(dst, OpWatch, g, nil)
+	} else {
+		dst = appendTicket(AppendGroup(dst, OpTicketWatch, g, nil), t)
+	}
 	dst = binary.LittleEndian.AppendUint64(dst, known.Index)
 	return append(append(dst, known.Sum[:]...), query...)
 }
 
-// DecodeWatch reads an OpWatch request. The query aliases b.
-func DecodeWatch(b []byte) (g ident.GroupID, known watch.Known, query []byte, err error) {
-	if len(b) < watchHead {
-		return 0, known, nil, ErrMalformedRequest
+// DecodeWatch reads what AppendWatch wrote. The query aliases b.
+func DecodeWatch(b []byte) (g ident.GroupID, t cancellation.Ticket, known watch.Known, query []byte, err error) {
+	if len(b) > 0 && Operation(b[0]) == OpTicketWatch {
+		g, t, b, err = DecodeQuery(b)
+	} else {
+		g, b, err = DecodeGroup(b)
 	}
-	known.Index, known.Sum = binary.LittleEndian.Uint64(b[GroupHead:]), [16]byte(b[GroupHead+8:])
-	return ident.GroupID(binary.LittleEndian.Uint64(b[1:])), known, b[watchHead:], nil
+	if err != nil || len(b) < knownBytes {
+		return 0, t, known, nil, ErrMalformedRequest
+	}
+	known.Index, known.Sum = binary.LittleEndian.Uint64(b), [16]byte(b[8:])
+	return g, t, known, b[knownBytes:], nil
 }
 
 // EncodeWatched makes the answer to an OpWatch request: index(8) body.

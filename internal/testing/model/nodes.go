@@ -137,6 +137,9 @@ func (s *nodes) startNode(i int, app *App) error {
 		return err
 	}
 	s.all, s.ends = append(s.all, n), append(s.ends, n.Close)
+	if i >= Nodes {
+		return nil // it only calls
+	}
 	ctx, cancel := context.WithTimeout(s.ctx, time.Minute)
 	defer cancel()
 	return n.Activate(ctx, fmt.Sprint("z", i))

@@ -21,6 +21,8 @@ type reportRig struct {
 	t          *testing.T
 	runs, rows atomic.Int32
 	scan       *group.Operation[int, int, int]
+	work       *group.Operation[int, time.Duration, int] // a command that takes so long
+	app        *App
 }
 
 func withReport(t *testing.T, lease time.Duration, test func(*reportRig)) {
@@ -38,7 +40,12 @@ func withReport(t *testing.T, lease time.Duration, test func(*reportRig)) {
 		return read, nil
 	})
 	create := group.Command0(d, "create", func(n *int) (int, error) { *n++; return *n, nil })
-	app := &App{builds: [2][2]group.Type{1: {d, group.Define("unused", func() *int { return new(int) })}}}
+	r.work = group.Command(d, "work", func(n *int, takes time.Duration) (int, error) {
+		time.Sleep(takes)
+		*n++
+		return *n, nil
+	})
+	r.app = &App{builds: [2][2]group.Type{1: {d, group.Define("unused", func() *int { return new(int) })}}}
 	// Nothing may want to change the object while the query sleeps: waiting for a mutex would stop the bubble's clock.
 	defaults := group.Config{SleepAfter: time.Hour, UnloadAfter: time.Hour, LeaseDrift: lease}
 	enter, err := memnet.PrepareBubble()
@@ -50,7 +57,7 @@ func withReport(t *testing.T, lease time.Duration, test func(*reportRig)) {
 		r.nodes = &nodes{ctx: ctx, background: background, network: memnet.New(), defaults: defaults}
 		defer r.network.Close()
 		defer r.close()
-		if err = r.start(app); err != nil {
+		if err = r.start(r.app); err != nil {
 			return
 		}
 		if _, err = create.Call(ctx, r.all[0], "report"); err != nil {
@@ -132,4 +139,65 @@ func TestASlowQueryRunsOnceAndStopsWithItsCaller(t *testing.T) {
 			r.check("through a relay", r.through(r.all[1]))
 		})
 	}
+}
+
+func TestASlowQueryStopsWithItsWatcher(t *testing.T) {
+	withReport(t, 0, func(r *reportRig) {
+		for i, n := range r.all[:2] {
+			ctx, cancel := context.WithCancel(r.ctx)
+			r.rows.Store(0)
+			time.AfterFunc(1500*time.Millisecond, cancel)
+			for _, err := range r.scan.Watch(ctx, n, "report", 17) {
+				if !errors.Is(err, context.Canceled) {
+					t.Errorf("node %d: %v", i, err)
+				}
+			}
+			time.Sleep(20 * time.Second)
+			if read := r.rows.Load(); read != 2 {
+				t.Errorf("node %d: it has read %d rows for a watcher that left at the second", i, read)
+			}
+		}
+	})
+}
+
+func TestASlowQueryStopsWithTheNodeThatForwardedIt(t *testing.T) {
+	withReport(t, 0, func(r *reportRig) {
+		ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
+		defer cancel()
+		time.AfterFunc(500*time.Millisecond, func() {
+			r.separate(1, 0)
+			r.separate(1, 2)
+		})
+		err := r.through(r.all[1])(ctx, 50)
+		if read := r.rows.Load(); err == nil || read > 20 {
+			t.Errorf("it has read %d rows for a node that is cut off: %v", read, err)
+		}
+	})
+}
+
+func TestANodeThatIsNeverActivatedPassesOnItsDeadlines(t *testing.T) {
+	withReport(t, 0, func(r *reportRig) {
+		if err := r.startNode(Nodes, r.app); err != nil {
+			t.Error(err)
+			return
+		}
+		caller := r.all[Nodes]
+		time.Sleep(5 * time.Second)
+		before, err := r.work.Call(r.ctx, caller, "report", 0)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		r.background.Go(func() { _, _ = r.work.Call(r.ctx, r.all[0], "report", 1500*time.Millisecond) }) // it is counted below
+		time.Sleep(100 * time.Millisecond)
+		ctx, cancel := context.WithTimeout(r.ctx, 100*time.Millisecond)
+		defer cancel()
+		if _, err := r.work.Call(ctx, caller, "report", 0); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a command behind a slow one: %v", err)
+		}
+		if after, err := r.work.Call(r.ctx, caller, "report", 0); err != nil || after != before+2 {
+			t.Errorf("%d commands were applied, want 2: %v", after-before, err)
+		}
+		r.check("from a node that is never activated", r.through(caller))
+	})
 }

@@ -137,9 +137,8 @@ func (qs *Queries) answer(ctx context.Context, q []byte) ([]byte, error) {
 	if qs.a.state.Build.Schema() != nil {
 		used = &tables.Usage{Left: cancellation.Check(ctx)}
 	}
-	began := qs.a.node.now()
+	defer qs.timeQuery(ctx, q, qs.a.node.now(), used) // a state machine may panic
 	result, err := qs.a.state.QueryMetered(q, qs.a.ReadableRules(), used)
-	qs.timeQuery(ctx, q, began, used)
 	if qs.a.state.IsObject() {
 		qs.a.reportDrift()
 		qs.a.LogPanic(err)

@@ -17,25 +17,25 @@ import (
 )
 
 // Poll is watch.Table.Poll for the member's state. Only the event loop calls it.
-func (qs *Queries) Poll(query []byte, known watch.Known, done func(watch.Answer, error)) {
+func (qs *Queries) Poll(query []byte, known watch.Known, left func() error, done func(watch.Answer, error)) {
 	t := qs.watched.Load()
 	if t == nil { // few groups are watched
 		t = watch.New(watch.Config{Name: qs.a.spec.Name, Exec: qs.a.node.Exec, Memory: qs.a.node.Watched, Go: qs.a.node.Go, Query: qs.queryWatched})
 		qs.watched.Store(t)
 	}
-	t.Poll(query, known, done)
+	t.Poll(query, known, left, done)
 }
 
 // queryWatched is the watch.Config.Query of a member. While a hook runs between two commands of an entry, the state has no index. The query is
 // computed again when the entry is applied.
-func (qs *Queries) queryWatched(query string, index uint64) (r watch.Result, err error) {
+func (qs *Queries) queryWatched(ctx context.Context, query string, index uint64) (r watch.Result, err error) {
 	qs.a.machineMu.RLock()
 	if qs.a.state.Ready() && (qs.a.state.Index == index || !qs.a.state.BetweenEntries()) {
 		qs.a.machineMu.RUnlock()
 		return r, nil
 	}
 	began := qs.a.node.Exec.Monotonic()
-	result, _, err := qs.queryLocked(context.Background(), []byte(query))
+	result, _, err := qs.queryLocked(ctx, []byte(query))
 	if err := qs.a.Unread(&qs.a.state); err != nil {
 		qs.a.machineMu.RUnlock()
 		return r, err
