@@ -35,6 +35,7 @@ type Health struct {
 	clock   *Clock
 	peers   liveness.Peers
 	links   *links.Table
+	waits   cpuWaits
 	gone    func(node uint64) bool // peers.Gone, bound once for all members
 	behind  liveness.Behind
 	speed   liveness.Speed

@@ -8,18 +8,21 @@ import (
 
 // A report is the part of a heartbeat that is about links. Times are in µs, and wrap around.
 //
-//	sent(4) echo(4) held(4) count(1) count × { node(8) trouble(1) } count(1) count × { node(8) }
+//	sent(4) echo(4) held and busy(4) count(1) count × { node(8) trouble(1) } count(1) count × { node(8) }
 //
 // Releases up to 5 neither send nor read one.
 type report struct {
 	sent uint32 // on the sender's clock; never 0
 	echo uint32 // the newest sent that it has got from the receiver, or 0
-	held uint32 // since when it has had that
+	held uint32 // since when it has had that; 31 bits
+	busy bool   // the sender's process has waited for a CPU since its last report
 	// troubles are the sender's links that do not work well.
 	troubles []trouble
 	// reaches has those of the receiver's troubled peers to which the sender's links do work well.
 	reaches []ident.NodeID
 }
+
+const busyBit = 1 << 31
 
 type trouble struct {
 	node ident.NodeID
@@ -38,7 +41,11 @@ const (
 const maxListed = 128
 
 func (r *report) append(b []byte) []byte {
-	for _, n := range [...]uint32{r.sent, r.echo, r.held} {
+	held := r.held &^ busyBit
+	if r.busy {
+		held |= busyBit
+	}
+	for _, n := range [...]uint32{r.sent, r.echo, held} {
 		b = binary.LittleEndian.AppendUint32(b, n)
 	}
 	troubles, reaches := r.troubles[:min(len(r.troubles), maxListed)], r.reaches[:min(len(r.reaches), maxListed)]
@@ -59,6 +66,7 @@ func readReport(b []byte) (r report, ok bool) {
 		return r, false
 	}
 	r.sent, r.echo, r.held = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:]), binary.LittleEndian.Uint32(b[8:])
+	r.held, r.busy = r.held&^busyBit, r.held&busyBit != 0
 	count, b := int(b[12]), b[13:]
 	for ; count > 0; count, b = count-1, b[9:] {
 		r.troubles = append(r.troubles, trouble{ident.NodeID(binary.LittleEndian.Uint64(b)), flags(b[8])})

@@ -40,6 +40,7 @@ type peer struct {
 	busyAt   int64 // when its process was last late
 	silent   bool
 	badSince int64 // 0 while the link is good
+	mutualAt int64 // when both ends last heard each other
 	trips    roundTrips
 	damper
 }
@@ -58,6 +59,8 @@ const (
 	// A process that sends two heartbeats more than lateBeat apart has been waiting for a CPU. That excuses late heartbeats for busyFor.
 	lateBeat = 250 * time.Millisecond
 	busyFor  = 2 * time.Second
+	// A lossy link is often silent for a moment. It counts as lossy until the silence has lasted for maxLossyGap.
+	maxLossyGap = 4 * time.Second
 	// maxRoundTrip leaves out what has waited in a connection during an outage.
 	maxRoundTrip = 5 * time.Second
 )
@@ -66,11 +69,18 @@ func stamp(now int64) uint32 { return max(1, uint32(now/int64(time.Microsecond))
 
 func micros(n uint32) time.Duration { return time.Duration(n) * time.Microsecond }
 
+// NoteBusy says that this process has waited for a CPU, which excuses late heartbeats at both ends of its links. Call it before Check, with the same time.
+func (t *Table) NoteBusy(now int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.busyAt = now
+}
+
 // AppendReport appends the report for a peer to a heartbeat.
 func (t *Table) AppendReport(b []byte, to ident.NodeID, now int64) []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := report{sent: stamp(now), troubles: t.troubles}
+	r := report{sent: stamp(now), busy: t.busyAt >= t.checked, troubles: t.troubles}
 	if p := t.peers[to]; p != nil && p.last.sent != 0 && !p.silent {
 		r.echo, r.held = p.last.sent, stamp(now)-stamp(p.lastAt)
 		for _, theirs := range p.last.troubles {
@@ -97,7 +107,7 @@ func (t *Table) Receive(from ident.NodeID, boot uint64, b []byte, now int64) {
 	if !ok {
 		return
 	}
-	if p.last.sent != 0 && micros(r.sent-p.last.sent) > lateBeat {
+	if r.busy || p.last.sent != 0 && micros(r.sent-p.last.sent) > lateBeat {
 		p.busyAt = now
 	}
 	if took := micros(stamp(now) - r.echo - r.held); r.echo != 0 && took < maxRoundTrip {
@@ -142,9 +152,12 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 	for i, node := range all {
 		p := t.peers[node]
 		bad := t.isBad(p)
+		if !p.silent && p.last.about(t.here)&silent == 0 {
+			p.mutualAt = now
+		}
 		p.pass(elapsed, bad && len(relays[node]) > 0)
 		v.links[i] = Link{Node: node, RoundTrip: p.trips.median(), Silent: p.silent, Unheard: !p.silent && p.last.about(t.here)&silent != 0,
-			Lossy: !p.silent && (p.trips.lossy || p.last.about(t.here)&lossy != 0), Avoided: p.avoided}
+			Lossy: now-p.mutualAt < int64(maxLossyGap) && (p.trips.lossy || p.last.about(t.here)&lossy != 0), Avoided: p.avoided}
 		if bad {
 			v.links[i].BadFor = time.Duration(now - p.badSince)
 		}

@@ -174,6 +174,63 @@ func TestLateHeartbeatsMakeALinkLossy(t *testing.T) {
 	}
 }
 
+// lateEvery delays one heartbeat from node 1 to node 3 in each period.
+func (n *network) lateEvery(period time.Duration) func(from, to ident.NodeID) time.Duration {
+	return func(from, to ident.NodeID) time.Duration {
+		if from == 1 && to == 3 && n.now%period == 0 {
+			return 190 * time.Millisecond
+		}
+		return whole(from, to)
+	}
+}
+
+func TestLossShowsAtFivePercentAndEndsSoon(t *testing.T) {
+	n := newNetwork()
+	if n.run(time.Minute, n.lateEvery(100*beat)); n.link(3, 1).Lossy {
+		t.Error("one late heartbeat in a hundred makes a link lossy")
+	}
+	if n.run(30*time.Second, n.lateEvery(20*beat)); !n.link(3, 1).Lossy {
+		t.Error("one in twenty does not")
+	}
+	if n.run(16*time.Second, whole); n.link(3, 1).Lossy {
+		t.Error("the link is still lossy")
+	}
+}
+
+func TestALossyLinkStaysLossyThroughAShortSilence(t *testing.T) {
+	n := newNetwork()
+	n.run(20*time.Second, n.lateEvery(time.Second))
+	if n.run(2*time.Second, without(1, 3)); !n.link(1, 3).Silent || !n.link(1, 3).Lossy {
+		t.Errorf("after 2 s: %+v", n.link(1, 3))
+	}
+	if n.run(4*time.Second, without(1, 3)); n.link(1, 3).Lossy {
+		t.Errorf("after 6 s: %+v", n.link(1, 3))
+	}
+}
+
+// The process that delays its heartbeats finds that out only before the next one.
+func TestABusyProcessMakesNoLinkLossy(t *testing.T) {
+	const period = 3 * time.Second
+	for _, busy := range []ident.NodeID{1, 3} {
+		for n := newNetwork(); n.now < time.Minute; {
+			if n.run(beat, n.lateEvery(period)); n.now%period == 0 {
+				n.tables[busy].NoteBusy(int64(n.now + beat))
+			}
+			if n.link(1, 3).Lossy || n.link(3, 1).Lossy {
+				t.Fatalf("node %d is busy, and its link is lossy after %v", busy, n.now)
+			}
+		}
+	}
+}
+
+func TestALongerRouteIsNoLoss(t *testing.T) {
+	for n := newNetwork(); n.now < time.Minute; {
+		if n.run(beat, func(from, to ident.NodeID) time.Duration { return whole(from, to) + 170*time.Millisecond }); n.link(1, 3).Lossy {
+			t.Fatalf("lossy after %v", n.now)
+		}
+	}
+}
+
 func FuzzReport(f *testing.F) {
 	f.Add((&report{sent: 1, echo: 2, held: 3, troubles: []trouble{{7, silent}}, reaches: []ident.NodeID{9}}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -9,34 +9,42 @@ import (
 // TCP repeats a lost packet after at least 200 ms. So a link that loses packets shows in heartbeats that are late by about that much.
 const (
 	lateBy = 150 * time.Millisecond
-	// A link is lossy from lossyFrom late heartbeats among the last 128, until there are at most lossyUntil.
-	lossyFrom, lossyUntil = 10, 3
+	// A link is lossy from lossyFrom stalls among the last 128 heartbeats, which takes a loss of about 3%, until calmFor heartbeats in a row had none.
+	// A stall is a run of late heartbeats. So one outage, or a change to a longer route, counts once.
+	lossyFrom, calmFor = 5, 75
+	// A process notices only afterwards that it was busy. So a stall counts once excusedWithin more heartbeats have come without that news.
+	excusedWithin = 3
 )
 
 // roundTrips has the measurements of one link.
 type roundTrips struct {
 	recent [16]time.Duration // a ring
 	count  int
-	late   [2]uint64 // a bit for each of the last 128
+	late   bool      // the last one was
+	stalls [2]uint64 // a bit for each of the last 128 that began a stall, the newest first
 	lossy  bool
 }
 
 // add takes a measurement. If one of the nodes was busy, a delay does not count against the link.
 func (r *roundTrips) add(took time.Duration, busy bool) {
-	r.late[1], r.late[0] = r.late[1]<<1|r.late[0]>>63, r.late[0]<<1
-	if r.count > 0 && !busy && took > slices.Min(r.known())+lateBy {
-		r.late[0] |= 1
+	const open = 1<<excusedWithin - 1
+	r.stalls[1], r.stalls[0] = r.stalls[1]<<1|r.stalls[0]>>63, r.stalls[0]<<1
+	late := r.count > 0 && took > slices.Min(r.known())+lateBy
+	if busy {
+		r.stalls[0] &^= open
+	} else if late && !r.late {
+		r.stalls[0] |= 1
 	}
-	r.recent[r.count%len(r.recent)] = took
+	r.recent[r.count%len(r.recent)], r.late = took, late
 	r.count++
-	r.lossy = r.lateCount() >= lossyFrom || r.lossy && r.lateCount() > lossyUntil
+	if r.stalls[0] == 0 && bits.TrailingZeros64(r.stalls[1]) >= calmFor-64 {
+		r.stalls[1], r.lossy = 0, false
+	} else if bits.OnesCount64(r.stalls[0]&^open)+bits.OnesCount64(r.stalls[1]) >= lossyFrom {
+		r.lossy = true
+	}
 }
 
 func (r *roundTrips) known() []time.Duration { return r.recent[:min(r.count, len(r.recent))] }
-
-func (r *roundTrips) lateCount() int {
-	return bits.OnesCount64(r.late[0]) + bits.OnesCount64(r.late[1])
-}
 
 // median returns 0 without a measurement.
 func (r *roundTrips) median() time.Duration {

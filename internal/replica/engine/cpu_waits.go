@@ -1,0 +1,30 @@
+package engine
+
+import (
+	"runtime/metrics"
+	"time"
+)
+
+// longWait is a wait for a CPU that can make a heartbeat look lost: its round trip has four such waits.
+const longWait = 40 * time.Millisecond
+
+// cpuWaits notices goroutines that wait long for a CPU. A late timer does not show that, because Go runs the goroutine of a timer ahead of those
+// that read from the network. The zero value is ready for use by one goroutine.
+type cpuWaits struct {
+	sample [1]metrics.Sample
+	long   uint64
+}
+
+// grew reports whether a goroutine of this process has waited long since the last call.
+func (w *cpuWaits) grew() bool {
+	w.sample[0].Name = "/sched/latencies:seconds"
+	metrics.Read(w.sample[:])
+	waits, before := w.sample[0].Value.Float64Histogram(), w.long
+	w.long = 0
+	for i, n := range waits.Counts {
+		if waits.Buckets[i] >= longWait.Seconds() {
+			w.long += n
+		}
+	}
+	return w.long > before
+}
