@@ -46,10 +46,10 @@ func (n adminNode) GroupRows(ctx context.Context, name string, f view.RowFilter,
 // Note adds an event.
 func (n adminNode) Note(e view.Event) { n.events.Add(e) }
 
-// Ready returns an error if the node should get no new work: it has not joined a fleet, the catalog has no leader, its disk has hung
+// Ready returns an error if the node should get no new work: it has not joined a fleet, the catalog has no leader that it can reach, its disk has hung
 // for a second, its data was deleted, or the node is draining. Ready checks the disk in the background, at most every 5 s, so
 // a later call reports what it finds.
-// A node whose disk is full, or that is slow, stays ready: it passes calls on.
+// A node whose disk is full, that is slow, or that reaches some nodes only through others, stays ready: it passes calls on.
 // A node that only calls groups, and so was never activated, is ready while it hears an active node.
 // A node that an operator has drained is ready again once Activate has returned, as after a restart, so that rolling updates go on.
 func (n *Node) Ready() error {
@@ -74,8 +74,8 @@ func (n *Node) Ready() error {
 		_, why := n.inspector.Joining(nil)
 		return fmt.Errorf("fleet: %w", why)
 	}
-	if info, ok := n.host.Directory.Info(n.catalog.Group()); !ok || info.Leader == 0 {
-		return errors.New("fleet: the catalog has no leader")
+	if !n.inspector.ReachesCatalog() {
+		return errors.New("fleet: the catalog has no leader, or this node is cut off from it")
 	}
 	if me, ok := c.Node(n.id); !ok || (me.State != placement.Active && me.State != placement.Suspect && !n.bootstrap.ActivatedDrained(&me)) {
 		return fmt.Errorf("fleet: node %s is %s", n.cfg.Name, me.State)

@@ -29,12 +29,18 @@ func skipWaits(t *testing.T, test func(t *testing.T)) {
 		test(t)
 		return
 	}
+	inBubble(t, func(t *testing.T, _ *memnet.Network) { test(t) })
+}
+
+// inBubble is skipWaits for a test that disturbs the network. The nodes are its parties, in the order in which they are opened.
+func inBubble(t *testing.T, test func(*testing.T, *memnet.Network)) {
+	t.Helper()
 	fleettest.Synctest(t, func(t *testing.T) {
 		b := &bubble{memnet.New(), make(map[string]int)}
 		t.Cleanup(b.Close)
 		bubbles.Store(t, b)
 		defer bubbles.Delete(t)
-		test(t)
+		test(t, b.Network)
 	})
 }
 

@@ -59,7 +59,7 @@ func (n *Node) GossipMembers(ctx context.Context) ([]view.GossipMember, error) {
 // Check says whether a node, by name or id, can be stopped now: it returns the groups, also the catalog, that would lose their
 // quorum. A node does not count if gossip does not hear it, or if it does not answer. A member does not count if it lacks many
 // entries, since its group could not commit until it has them. A group whose members change needs a majority of the old and of
-// the new ones.
+// the new ones. The remaining members must reach each other: their link must not be broken, and they must trust each other's certificates.
 func (n *Node) Check(ctx context.Context, node string) (view.NodeCheck, error) {
 	return api.Ask(ctx, n.questions, api.Check, api.About{Node: node})
 }

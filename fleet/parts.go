@@ -125,7 +125,7 @@ func (n *Node) tie() {
 	// The admin API listens before the log is read, so the metrics and the inspector exist before what they show.
 	n.metrics.Sources = metrics.Sources{
 		Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Effects: n.host.Effects,
-		Wal: n.wal, Courier: n.courier, Backups: n.backups, Scrubber: n.scrubber, Eraser: n.eraser, Indexes: n.indexes,
+		Wal: n.wal, Courier: n.courier, Backups: n.backups, Scrubber: n.scrubber, Eraser: n.eraser, Indexes: n.indexes, Inspector: n.inspector,
 		MemberMemory: n.cfg.MemberMemory, InMemory: n.cfg.InMemory,
 	}
 	*n.inspector = diagnostics.Inspector{
@@ -137,7 +137,7 @@ func (n *Node) tie() {
 		NodeProblems: func() []view.Problem {
 			return slices.Concat(n.certificates.Problems(), n.reloadProblems(), n.settingProblems(), n.backupProblems(), n.inspector.RestoreProblems())
 		}, Planning: scheduler.NewLock(), Refusals: &n.refusals, Conflicts: &n.metrics.Conflicts, Outcomes: &n.outcomes.Tally, EraseProgress: n.eraser.Progress,
-		TokensDigest: n.tokensDigest, Started: n.exec.Monotonic(),
+		TokensDigest: n.tokensDigest, Credentials: n.certificates.Public, Started: n.exec.Monotonic(),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -109,7 +110,7 @@ func TestCallsGoAroundAGapInTheNetwork(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if slices.ContainsFunc(s.Problems, func(p view.Problem) bool { return p.Kind == "members_unresponsive" && p.Thing == apart.Name() }) {
+		if slices.ContainsFunc(s.Problems, func(p view.Problem) bool { return p.Kind == "link_broken" && strings.Contains(p.Reason, apart.Name()) }) {
 			return
 		}
 		time.Sleep(20 * time.Millisecond) // each check asks all nodes

@@ -102,7 +102,11 @@ func (d *diagnosis) examine(s *view.Status) {
 		}
 	}
 	for _, p := range alike(problems) {
-		d.Checks = append(d.Checks, check{Name: p.Kind + " " + p.Thing, Detail: p.Reason, Remedy: p.Remedy})
+		at := len(d.Checks)
+		if p.Kind == view.ProblemIsolated { // it casts doubt on all the others
+			at = 0
+		}
+		d.Checks = slices.Insert(d.Checks, at, check{Name: p.Kind + " " + p.Thing, Detail: p.Reason, Remedy: p.Remedy})
 	}
 	d.Healthy = !slices.ContainsFunc(d.Checks, func(c check) bool { return !c.OK })
 	if d.Healthy {

@@ -20,8 +20,9 @@ func newNodeCheck(a *app) *cobra.Command {
 		Use:   "check NODE",
 		Short: "Check whether a node can be stopped safely; the exit code is 5 if not",
 		Long: "check lists the groups, including the catalog, that would lose their quorum if you stopped the node\n" +
-			"now. It also lists groups that only the application version on this node can serve. The result\n" +
-			"depends on which nodes are reachable at this moment.",
+			"now. It also lists groups that only the application version on this node can serve, and\n" +
+			"certificates that would keep the node from reconnecting. The result depends on which nodes and\n" +
+			"links work at this moment.",
 		Args:              arguments("NODE"),
 		ValidArgsFunction: a.completeNodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -30,9 +31,11 @@ func newNodeCheck(a *app) *cobra.Command {
 				return err
 			}
 			err = a.printCheck(&c)
-			if c.Critical {
+			if len(c.Problems) > 0 {
+				err = failure(fmt.Sprintf("node %s could not reconnect after a restart: %s", c.Node, c.Problems[0].Reason), c.Problems[0].Remedy, httpapi.KindUnhealthy)
+			} else if c.Critical {
 				err = failure(fmt.Sprintf("%s would lose their quorum without node %s, or the last build that serves them", plural(c.AtRisk, "group"), c.Node),
-					"bring back what is gone, or move them away: fleetctl node drain "+quote.Operand(c.Node), httpapi.KindUnhealthy)
+					"bring back or repair what is missing, or move them away: fleetctl node drain "+quote.Operand(c.Node), httpapi.KindUnhealthy)
 			}
 			return err
 		},

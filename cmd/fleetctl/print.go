@@ -183,10 +183,10 @@ func cells(row []string, paint func(string) string) table.Row {
 var tones = map[string]string{
 	"active": "32", "leader": "32", "ok": "32", "alive": "32", "balanced": "32", "even": "32",
 	"joining": "33", "draining": "33", "learner": "33", "outgoing": "33", "suspect": "33",
-	"moving": "33", "waiting": "33", "uneven": "33",
+	"moving": "33", "waiting": "33", "uneven": "33", "recovering": "33", "lossy": "33",
 	"inactive": "90",
 	"dead":     "31", "failed": "31", "unresponsive": "31", "no leader": "31",
-	"paused": "31", "held": "31", "stuck": "31", "short": "31", "beware": "31",
+	"paused": "31", "held": "31", "stuck": "31", "short": "31", "beware": "31", "broken": "31", "silent": "31",
 }
 
 func (a *app) paint(s string) string {

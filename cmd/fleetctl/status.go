@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ func newStatus(a *app) *cobra.Command {
 	return show(a, &cobra.Command{
 		Use:   "status",
 		Short: "Show the fleet, its nodes and its problems",
-		Long: "status shows the fleet, its nodes and its problems.\n\n" +
+		Long: "status shows the fleet, its nodes, the network between its zones, and its problems.\n\n" +
 			"The member counts include lingering groups, which have ended but still hold idempotency keys,\n" +
 			"messages or transaction decisions. With --output json, the field groups_lingering counts these\n" +
 			"groups.",
@@ -75,7 +76,32 @@ func (a *app) printStatus(s view.Status) error {
 	a.printGrid(facts)
 	fmt.Fprintln(a.out)
 	a.printNodes(s.Nodes)
+	a.printLinks(s.Links)
 	return a.printProblems(s.Problems)
+}
+
+// maxLinksShown has room for all pairs of five zones.
+const maxLinksShown = 15
+
+// printLinks prints the network between the zones. Of very many pairs, it prefers those that are not well.
+func (a *app) printLinks(links []view.ZoneLink) {
+	if len(links) > maxLinksShown {
+		well := func(l view.ZoneLink) bool { return l.State == view.LinkOK }
+		unwell := func(l view.ZoneLink) bool { return !well(l) }
+		links = append(slices.DeleteFunc(slices.Clone(links), well), slices.DeleteFunc(slices.Clone(links), unwell)...)
+	}
+	g := &grid{header: []string{"FROM ZONE", "TO ZONE", "ROUND TRIP", "LINKS"}}
+	for _, l := range links[:min(len(links), maxLinksShown)] {
+		trip := ""
+		if l.RoundTrip > 0 {
+			trip = fmt.Sprintf("%.1fms", 1000*l.RoundTrip)
+		}
+		g.add(l.From, l.To, trip, l.State)
+	}
+	a.printSection(g)
+	if more := len(links) - maxLinksShown; more > 0 {
+		fmt.Fprintf(a.errs, "and %s of zones; --output json has all\n", plural(more, "more pair"))
+	}
 }
 
 // printProblems prints the problems, if there are any.

@@ -6,7 +6,7 @@
 //
 // # Types by task
 //
-//   - Check the fleet's health: [Status], [Problem], [Event], [Top].
+//   - Check the fleet's health: [Status], [Problem], [ZoneLink], [Event], [Top].
 //   - Look at nodes: [Node], [NodeDetail], [NodeCheck], [DrainProgress].
 //   - Look at groups: [Group], [GroupStatus], [GroupState], [GroupRows].
 //   - Follow rebalancing: [Balance], [Move], [Skew], [Explanation], [WhatIf].
@@ -36,6 +36,8 @@ type Status struct {
 	// ClusterVersion numbers the formats and rules that the fleet uses. It rises once all nodes run a release that knows newer ones, and
 	// from then on no node can go back to an older release. It is 0 if the node that answers does not know it.
 	ClusterVersion int `json:"cluster_version"`
+	// Links has the state of the network for each pair of zones, ordered by their names.
+	Links []ZoneLink `json:"links,omitempty" msgpack:",omitempty"`
 	// Joining is set if the node has not joined a fleet yet. All other fields except Node, FleetID and Problems are empty then.
 	Joining *Joining `json:"joining,omitempty"`
 
@@ -148,13 +150,15 @@ type NotReady struct {
 // NodeCheck says what would happen to groups if a node stopped now.
 type NodeCheck struct {
 	Node          string        `json:"node"`
-	Critical      bool          `json:"critical"`       // at least one group would lose its quorum, or the last member whose build can serve it
+	Critical      bool          `json:"critical"`       // at least one group would lose its quorum, or the last member whose build can serve it; or there are Problems
 	AtRisk        int           `json:"at_risk"`        // how many would
 	Groups        []GroupAtRisk `json:"groups"`         // the first hundred of them, by name
 	WithoutQuorum int           `json:"without_quorum"` // its groups that have no quorum already
 	Leaders       int           `json:"leaders"`        // how many groups would have to elect another leader
 	// Unchecked counts objects that may have a state which only this node's build can serve, and that were not read to find out.
 	Unchecked int `json:"unchecked,omitempty"`
+	// Problems says why the node could not connect to some others after a restart: they do not trust its certificate, or it does not trust theirs.
+	Problems []Problem `json:"problems,omitempty" msgpack:",omitempty"`
 }
 
 // GroupAtRisk is a group that would lose its quorum, or the last member whose build can serve it.
@@ -323,9 +327,13 @@ type Member struct {
 // seconds.
 const ProblemStarting = "starting"
 
+// ProblemIsolated is the Kind of the problem that the answering node reaches no majority, and may be cut off. It comes first. The other problems
+// may then be true only for that node.
+const ProblemIsolated = "node_isolated"
+
 // Problem is something that an operator should know, with a remedy.
 type Problem struct {
-	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked, releases_differ, tokens_differ, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind, history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs, global_index_unknown
+	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_isolated, link_broken, link_lossy, node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked, releases_differ, tokens_differ, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind, history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs, global_index_unknown
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`
 	Remedy string `json:"remedy,omitempty"`

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -93,6 +94,13 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused 
 			Remedy: "a newer program set them: run it on every node, or set them anew"})
 	}
 	v.State, v.Why = balanceState(&v, r, helpless)
+	if v.State == view.BalanceHeld && len(r.Returned) > 0 {
+		later := onceTrusted(c.Nodes(), func(id ident.NodeID) bool { return slices.Contains(r.Returned, id) })
+		if planner.SafetyHold(c, later, r.Limits.SafetyHoldPercent, in.Peers.Hears) == "" {
+			v.State = view.BalanceWaiting
+			v.Why = fmt.Sprintf("these nodes are back, so the safety hold ends after trust_after (%s): %s", span(r.Limits.TrustAfter), first(v.Returned, maxReturned))
+		}
+	}
 	refused.adviseUpgrade(v.Problems)
 	lacksQuorum := v.State == view.BalanceStuck && slices.ContainsFunc(r.Problems, func(p placement.Problem) bool { return p.Kind == placement.NoQuorum })
 	if len(refused) > 0 && (v.State == view.BalanceHeld || lacksQuorum) {

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 const (
@@ -35,6 +36,11 @@ func (in *Inspector) check(ctx context.Context, c *catalog.Machine, about api.Ab
 	q := quorumCheck{without: found.ID, answers: make(map[ident.NodeID]bool), names: ns}
 	q.result = view.NodeCheck{Node: ns.Of(found.ID), Leaders: table.each[found.ID], Groups: []view.GroupAtRisk{}}
 	q.answers[in.ID] = true
+	refused := findDistrust(table.credentials)
+	q.apart = findApart(in.faultyLinks(table), refused)
+	if found.State != placement.Inactive { // else it need not come back
+		q.result.Problems = refused.involving(found.ID).problems(ns)
+	}
 	for _, m := range in.Peers.Gossip.Members() {
 		q.answers[m.Node] = m.Alive && !slices.Contains(table.unresponsive, m.Node)
 	}
@@ -48,7 +54,7 @@ func (in *Inspector) check(ctx context.Context, c *catalog.Machine, about api.Ab
 			failed[g.Name] = true
 		}
 	}
-	for _, g := range inDoubt(c, found.ID, late, failed, q.answers) {
+	for _, g := range inDoubt(c, found.ID, late, failed, q.answers, q.apart) {
 		if g.Settled == g.Epoch {
 			q.add(g.Name, table.failedIn(g.ID, g.Name), late[g.ID], g.ConfiguredNodes())
 		} else {
@@ -98,10 +104,10 @@ func (q *quorumCheck) addOnlyThere(only engine.OnlyHere) {
 }
 
 // inDoubt returns the groups that may not go on without a node. A node may have a million members, and the console asks again and again. So
-// this leaves out the others: their members are where they should be, and a majority of them is on other nodes and has all entries.
-func inDoubt(c *catalog.Machine, without ident.NodeID, late map[ident.GroupID]lagging, failed map[string]bool, answers map[ident.NodeID]bool) []*catalog.Group {
+// this leaves out the others: their members are where they should be, and a majority of them is on other nodes, has all entries and is connected.
+func inDoubt(c *catalog.Machine, without ident.NodeID, late map[ident.GroupID]lagging, failed map[string]bool, answers map[ident.NodeID]bool, a apart) []*catalog.Group {
 	return c.AllGroupsIf(func(g *catalog.Group) bool {
-		return g.HostedBy(without) && (g.Settled != g.Epoch || len(late[g.ID]) > 0 || failed[g.Name] ||
+		return g.HostedBy(without) && (g.Settled != g.Epoch || len(late[g.ID]) > 0 || failed[g.Name] || len(a) > 0 && len(a.among(g.ConfiguredNodes())) > 0 ||
 			!hasMajority(g, func(id ident.NodeID) bool { return id != without && answers[id] }))
 	})
 }
@@ -124,10 +130,55 @@ func changingVoters(g *catalog.Group, r replicastatus.Report) [][]ident.NodeID {
 	return [][]ident.NodeID{voters, before}
 }
 
+// apart says, for pairs of nodes, why a group cannot rely on their connection.
+type apart map[pair[ident.NodeID]]string
+
+func findApart(faulty faultyLinks, refused distrust) apart {
+	a := make(apart)
+	for ends, l := range faulty {
+		if l.State == view.LinkBroken {
+			a[ends] = "have a broken link"
+		}
+	}
+	for judge, others := range refused {
+		for _, other := range others {
+			a[pairOf(judge, other)] = "cannot reconnect because of an untrusted certificate"
+		}
+	}
+	return a
+}
+
+// among returns the pairs of some nodes that are apart.
+func (a apart) among(nodes []ident.NodeID) (out []pair[ident.NodeID]) {
+	for i, one := range nodes {
+		for _, other := range nodes[:i] {
+			if ends := pairOf(one, other); a[ends] != "" {
+				out = append(out, ends)
+			}
+		}
+	}
+	return out
+}
+
+// mostReached returns how many of some voters the best leader among them would reach, with itself. Raft's messages are not relayed.
+func (a apart) mostReached(voters []ident.NodeID) (most int) {
+	for _, leader := range voters {
+		reached := 0
+		for _, id := range voters {
+			if a[pairOf(leader, id)] == "" {
+				reached++
+			}
+		}
+		most = max(most, reached)
+	}
+	return most
+}
+
 // quorumCheck finds the groups that would lose their quorum without a node.
 type quorumCheck struct {
 	without ident.NodeID
 	answers map[ident.NodeID]bool
+	apart   apart
 	names   catalog.Names
 
 	mu     sync.Mutex
@@ -143,7 +194,7 @@ func (q *quorumCheck) add(name string, failed []ident.NodeID, late lagging, sets
 		if len(voters) == 0 {
 			continue
 		}
-		left := 0
+		var left []ident.NodeID
 		var gone, lag []string
 		for _, id := range voters {
 			switch {
@@ -153,7 +204,7 @@ func (q *quorumCheck) add(name string, failed []ident.NodeID, late lagging, sets
 			case late.has(id):
 				lag = append(lag, q.names.Of(id)+" "+late.describe(id))
 			default:
-				left++
+				left = append(left, id)
 			}
 		}
 		needs := len(voters)/2 + 1
@@ -161,10 +212,14 @@ func (q *quorumCheck) add(name string, failed []ident.NodeID, late lagging, sets
 			q.result.WithoutQuorum++
 			return
 		}
-		if left >= needs || reason != "" {
+		if q.apart.mostReached(left) >= needs || reason != "" {
 			continue
 		}
-		reason = fmt.Sprintf("%d of %d voters would be left, it needs %d", left, len(voters), needs)
+		reason = fmt.Sprintf("%d of %d voters would be left, it needs %d", len(left), len(voters), needs)
+		for _, ends := range q.apart.among(left) {
+			names := pairOf(q.names.Of(ends[0]), q.names.Of(ends[1]))
+			reason += fmt.Sprintf("; %s and %s %s", names[0], names[1], q.apart[ends])
+		}
 		if len(gone) > 0 {
 			slices.Sort(gone)
 			reason += "; gone already: " + strings.Join(gone, ", ")
@@ -182,7 +237,7 @@ func (q *quorumCheck) add(name string, failed []ident.NodeID, late lagging, sets
 func (q *quorumCheck) done() view.NodeCheck {
 	r := q.result
 	r.AtRisk = len(r.Groups)
-	r.Critical = r.AtRisk > 0
+	r.Critical = r.AtRisk > 0 || len(r.Problems) > 0
 	slices.SortFunc(r.Groups, func(a, b view.GroupAtRisk) int { return cmp.Compare(a.Group, b.Group) })
 	r.Groups = r.Groups[:min(len(r.Groups), maxAtRisk)]
 	return r

@@ -147,7 +147,7 @@ func TestACheckLooksAtGroupsInDoubtOnly(t *testing.T) {
 	behind, _ := c.Group("late")
 	late := map[ident.GroupID]lagging{behind.ID: {2: 1000}}
 	var names []string
-	for _, g := range inDoubt(c, 1, late, map[string]bool{"failed": true}, map[ident.NodeID]bool{1: true, 2: true, 3: true, 4: true}) {
+	for _, g := range inDoubt(c, 1, late, map[string]bool{"failed": true}, map[ident.NodeID]bool{1: true, 2: true, 3: true, 4: true}, nil) {
 		names = append(names, g.Name)
 	}
 	if got := strings.Join(names, " "); got != "alone failed gone late" {

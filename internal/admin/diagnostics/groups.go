@@ -66,6 +66,8 @@ func (in *Inspector) groupStatus(ctx context.Context, c *catalog.Machine, about 
 		table := in.leaders(ctx)
 		v.Problems = append(v.Problems, in.leaderlessProblem(g, ns, table))
 		table.refused.adviseUpgrade(v.Problems)
+		voters, _ := in.catalogVoters(ctx)
+		v.Problems = in.withIsolation(v.Problems, voters, ns, table)
 	}
 	if g.Lingers() && len(v.Problems) == 0 { // else an operator needs its members
 		return view.GroupStatus{}, fmt.Errorf("fleet: group %q has ended, and only keeps keys, messages or effects: %w", name, group.ErrNoGroup)

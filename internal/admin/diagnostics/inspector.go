@@ -31,6 +31,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
+	"github.com/raftfleet/raftfleet/internal/transport/credentials"
 )
 
 // Inspector answers questions about the fleet. Its fields are set before the node is open.
@@ -67,6 +68,8 @@ type Inspector struct {
 	NodeProblems func() []view.Problem
 	// TokensDigest is httpapi.Server.TokensDigest.
 	TokensDigest func() []byte
+	// Credentials returns what this node presents to other nodes and what it trusts, or nil.
+	Credentials func() *credentials.Public
 	// Started is the monotonic time at which the node was opened.
 	Started int64
 	// EraseProgress answers that question on a node with the catalog.

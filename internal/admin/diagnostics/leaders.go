@@ -1,6 +1,7 @@
 package diagnostics
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/failurerate"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/transport/credentials"
 )
 
 // report is what a node reports to another one: how many groups it leads, and what is wrong with its members. The node that plans also
@@ -30,6 +32,11 @@ type report struct {
 	Calls      []failurerate.Failing `msgpack:",omitempty"` // the groups whose calls fail there
 	Setup      setup
 	Lags       map[string]time.Duration `msgpack:",omitempty"` // of the global indexes, by type
+
+	// Release 5 sends none of these.
+	Links        linkReport
+	Credentials  *credentials.Public `msgpack:",omitempty"`
+	LeadsCatalog bool                `msgpack:",omitempty"`
 }
 
 // Report answers rpc.OpReport, for one group or, if the name is empty, for the whole node.
@@ -52,21 +59,25 @@ func (in *Inspector) report() report {
 	}
 	slices.Sort(r.Leaderless)
 	r.Calls, r.Setup, r.Lags = in.Outcomes.Failing(), in.setup(), in.Indexes.Lags()
+	r.Links, r.Credentials, r.LeadsCatalog = in.linkReport(), in.Credentials(), in.catalogLeader() == in.ID
 	return r
 }
 
 // leaderTable has how many groups each node leads, and the problems that the nodes report.
 type leaderTable struct {
-	each         map[ident.NodeID]int // how many groups a node leads, without the catalog
-	leaderless   []ident.GroupID      // see report
-	unresponsive []ident.NodeID       // gossip hears them, but they did not answer
-	problems     map[ident.NodeID][]view.Problem
-	failedOn     map[ident.GroupID][]ident.NodeID // see report.Failed
-	failing      map[ident.NodeID]effects.Causes
-	calls        map[ident.NodeID][]failurerate.Failing
-	setups       map[ident.NodeID]setup
-	refused      refusals
-	placement    []view.Problem // what no move can solve
+	each          map[ident.NodeID]int // how many groups a node leads, without the catalog
+	leaderless    []ident.GroupID      // see report
+	unresponsive  []ident.NodeID       // gossip hears them, but they did not answer
+	problems      map[ident.NodeID][]view.Problem
+	failedOn      map[ident.GroupID][]ident.NodeID // see report.Failed
+	failing       map[ident.NodeID]effects.Causes
+	calls         map[ident.NodeID][]failurerate.Failing
+	setups        map[ident.NodeID]setup
+	links         map[ident.NodeID]linkReport
+	credentials   map[ident.NodeID]*credentials.Public
+	catalogLeader ident.NodeID // as this node knows it, or as it reports from behind a bad link; 0 if there is none
+	refused       refusals
+	placement     []view.Problem // what no move can solve
 }
 
 // failed returns the nodes that report that their member of a group has failed.
@@ -108,7 +119,7 @@ func (t *leaderTable) failures() map[string]bool {
 func (in *Inspector) leaders(ctx context.Context) leaderTable {
 	t := leaderTable{each: make(map[ident.NodeID]int), problems: make(map[ident.NodeID][]view.Problem), failedOn: make(map[ident.GroupID][]ident.NodeID)}
 	t.failing, t.calls = make(map[ident.NodeID]effects.Causes), make(map[ident.NodeID][]failurerate.Failing)
-	t.setups = make(map[ident.NodeID]setup)
+	t.setups, t.links, t.credentials = make(map[ident.NodeID]setup), make(map[ident.NodeID]linkReport), make(map[ident.NodeID]*credentials.Public)
 	askAll(ctx, in, []byte{byte(rpc.OpReport)}, in.report, func(node ident.NodeID, r report, err error) {
 		if err != nil {
 			t.unresponsive = append(t.unresponsive, node)
@@ -121,9 +132,16 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 		if r.Setup.Rules != 0 { // else it is an old node that is about to be refused
 			t.setups[node] = r.Setup
 		}
+		t.links[node] = r.Links
+		if r.Credentials != nil {
+			t.credentials[node] = r.Credentials
+		}
+		if r.LeadsCatalog && in.behindBadLink(node) {
+			t.catalogLeader = node
+		}
 		t.placement, t.leaderless = append(t.placement, r.Placement...), append(t.leaderless, r.Leaderless...)
 	})
-	t.refused = in.refused()
+	t.refused, t.catalogLeader = in.refused(), cmp.Or(in.catalogLeader(), t.catalogLeader)
 	return t
 }
 
@@ -239,7 +257,7 @@ func (in *Inspector) ledByNobody(ctx context.Context, groups []*catalog.Group) [
 	here := func() map[ident.GroupID]known { return in.Leaders(ids) }
 	askAll(ctx, in, rpc.EncodeRequest(rpc.OpLeaders, ids), here, func(node ident.NodeID, answer map[ident.GroupID]known, err error) {
 		for g, k := range answer {
-			if k.Leader == node {
+			if k.Leader == node || in.behindLossyLink(k.Leader) { // its own answer may be lost
 				led[g] = true
 			} else if k.Elects {
 				elect[g]++

@@ -89,7 +89,7 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 	var out []view.Problem
 	settings := c.Settings()
 	limits, _ := planner.FromSettings(settings, in.NodeLimits)
-	if info, ok := in.Directory.Info(in.Catalog.Group()); ok && info.Leader == 0 {
+	if _, ok := in.Directory.Info(in.Catalog.Group()); ok && table.catalogLeader == 0 {
 		out = append(out, in.catalogProblem(voters, ns, table))
 	}
 	if followed := in.Catalog.Group(); c.ID() != followed {
@@ -120,7 +120,7 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 	if pause := planner.PauseIn(settings); pause != nil {
 		out = append(out, pausedProblem(pause))
 	}
-	if why := planner.SafetyHold(c, nodes, limits.SafetyHoldPercent, in.Peers.Hears); why != "" {
+	if why := planner.SafetyHold(c, onceTrusted(nodes, in.Peers.Hears), limits.SafetyHoldPercent, in.Peers.Hears); why != "" {
 		out = append(out, view.Problem{Kind: "repair_held", Thing: "fleet", Reason: why + ": members are not replaced meanwhile", Remedy: "bring the nodes back, or fleetctl node forget those that will not return"})
 	}
 	for i, g := range leaderless {
@@ -142,7 +142,9 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 	out = append(out, tooFewMembers(moving, nodes, table.placement)...)
 	out = append(out, archiveProblems(c.Archives(), func(name string) bool { _, ok := c.Group(name); return ok }, ns, in.Peers.Hears)...)
 	for _, id := range table.unresponsive {
-		out = append(out, in.unresponsiveProblem(id, ns.Of(id)))
+		if !in.behindLossyLink(id) {
+			out = append(out, in.unresponsiveProblem(id, ns.Of(id)))
+		}
 	}
 	return append(out, table.placement...)
 }

@@ -50,7 +50,7 @@ func (in *Inspector) memberProblems() []view.Problem {
 		for _, m := range s.Core.Config.All() {
 			node := ident.NodeID(m.Node)
 			switch {
-			case !in.Peers.Hears(node):
+			case !in.Peers.Hears(node), in.behindBadLink(node):
 			case staysSilent(&first, &s.Core, m.ID) && !in.without(ctx, g, node):
 				silent[node]++
 			case fallsBehind(&first, &s.Core, m.ID):

@@ -3,6 +3,7 @@ package diagnostics
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 // unreachableProblem describes a node that gossip does not hear. If another node runs at its address, it has most likely lost
@@ -36,6 +38,18 @@ func (in *Inspector) unreachableProblem(node catalog.Node, ns catalog.Names, pur
 		}
 	}
 	return p
+}
+
+// onceTrusted returns the nodes as they will be after trust_after, when those that are back have become active. A safety hold that ends by then
+// needs no operator.
+func onceTrusted(nodes []catalog.Node, back func(ident.NodeID) bool) []catalog.Node {
+	nodes = slices.Clone(nodes)
+	for i := range nodes {
+		if nodes[i].State == placement.Suspect && back(nodes[i].ID) {
+			nodes[i].State = placement.Active
+		}
+	}
+	return nodes
 }
 
 // awaitedProblem describes a recovered catalog that does not know yet which groups some nodes host.
@@ -117,7 +131,10 @@ const maxWithoutUDP = 5
 
 // udpProblems describes a network that does not pass UDP packets between nodes.
 func (in *Inspector) udpProblems() []view.Problem {
-	nodes := in.Peers.Gossip.WithoutUDP()
+	nodes := slices.DeleteFunc(in.Peers.Gossip.WithoutUDP(), func(id ident.NodeID) bool {
+		l, _ := in.Health.Links().To(id)
+		return l.IsBad() || l.Avoided // such a link loses TCP packets too, or has lately
+	})
 	if len(nodes) == 0 {
 		return nil
 	}

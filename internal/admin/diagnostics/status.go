@@ -68,20 +68,30 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 	leaderless := in.leaderless(ctx, c, table, in.minorities.suspects(c, table, in.Peers.Hears))
 	s.GroupsWithoutLeader = len(leaderless)
 	s.ClusterVersion = in.Versions.RulesOf(in.Catalog.Group())
-	s.Catalog.Voters = []string{}
-	var voters []ident.NodeID
-	if info, ok := in.Directory.Info(in.Catalog.Group()); ok {
-		s.Catalog.Leader, s.Catalog.Term = ns.Of(info.Leader), info.Term
-		if st, err := in.Directory.Status(ctx, in.Catalog.Group()); err == nil {
-			voters = replicastatus.NodesOf(st.Core.Config.Voters)
-			if s.Catalog.Voters = ns.AllOf(voters); st.Core.ChangePending { // until then the fleet cannot do without the former ones
-				s.Catalog.Voters = ns.AllOf(replicastatus.NodesOf(st.Core.FormerVoters))
-			}
-		}
-	}
+	info, _ := in.Directory.Info(in.Catalog.Group())
+	voters, needed := in.catalogVoters(ctx)
+	s.Catalog = view.Catalog{Leader: ns.Of(table.catalogLeader), Term: info.Term, Voters: append([]string{}, ns.AllOf(needed)...)}
+	faulty, refused, zones := in.faultyLinks(table), findDistrust(table.credentials), zoningOf(nodes)
+	s.Links = zoneLinks(table.links, faulty, zones)
+	s.Problems = append(s.Problems, linkProblems(faulty, refused, zones, ns, in.Exec.Now())...)
 	s.Problems = append(s.Problems, in.problems(c, nodes, ns, table, leaderless, voters)...)
 	s.Problems = withoutFutileWaits(withoutExplainedTimers(append(s.Problems, failedMajorities(c, table, leaderless)...)))
 	s.Problems = append(s.Problems, callProblems(table.calls, ns, in.Exec.Now(), s.Problems, leaderless)...)
+	s.Problems = append(s.Problems, refused.problems(ns)...)
 	table.refused.adviseUpgrade(s.Problems)
+	s.Problems = in.withIsolation(s.Problems, voters, ns, table)
 	return s, nil
+}
+
+// catalogVoters returns the nodes that vote in the catalog, and those that the fleet needs. These are the former voters until a change is complete.
+func (in *Inspector) catalogVoters(ctx context.Context) (voters, needed []ident.NodeID) {
+	st, err := in.Directory.Status(ctx, in.Catalog.Group())
+	if err != nil {
+		return nil, nil
+	}
+	voters = replicastatus.NodesOf(st.Core.Config.Voters)
+	if st.Core.ChangePending {
+		return voters, replicastatus.NodesOf(st.Core.FormerVoters)
+	}
+	return voters, voters
 }

@@ -88,6 +88,19 @@ func (s *Set) ForNodes() func() *tls.Config {
 	return nil
 }
 
+// Public returns what this node presents to other nodes, and what it trusts. It is nil if that is unknown, or if they do not use TLS.
+func (s *Set) Public() *credentials.Public {
+	if s.nodes != nil {
+		return s.nodes.Public()
+	}
+	if s.TLS != nil {
+		if pair := certificateOf(s.TLS); pair != nil {
+			return &credentials.Public{Chain: pair.Certificate}
+		}
+	}
+	return nil
+}
+
 // ForAdmin returns the TLS configuration of the admin API, or nil.
 func (s *Set) ForAdmin() *tls.Config {
 	if s.admin == nil {

@@ -3,6 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/base/version"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
@@ -27,6 +28,7 @@ type Sources struct {
 	Scrubber     *scrub.Scrubber
 	Eraser       *erase.Eraser
 	Indexes      *indexes.Service
+	Inspector    *diagnostics.Inspector
 	MemberMemory int64
 	InMemory     bool
 }
@@ -84,6 +86,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	collectScrub(m.Scrubber, to)
 	collectErase(m.Eraser, to)
 	collectSlow(m.Health, to)
+	collectLinks(m.Inspector.PeerZones(), to)
 	s := m.Wal.Stats()
 	to <- prometheus.MustNewConstSummary(logSyncs, s.Rounds, s.Busy.Seconds(), nil)
 	to <- prometheus.MustNewConstMetric(logWritten, prometheus.CounterValue, float64(s.Bytes))

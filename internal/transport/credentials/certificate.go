@@ -45,6 +45,7 @@ func (c contents) equal(o contents) bool {
 type loaded struct {
 	config *tls.Config
 	valid  Validity
+	public *Public
 }
 
 // readInterval is the minimum time between two reads of the files. They are read when a certificate is needed.
@@ -168,6 +169,7 @@ func (c contents) load(f Files) (*loaded, error) {
 	}
 	l := &loaded{config: &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS13}, valid: ValidityOf(&pair, nil)}
 	if f.CA == "" {
+		l.public = &Public{Chain: pair.Certificate}
 		return l, nil
 	}
 	pool := x509.NewCertPool()
@@ -175,6 +177,6 @@ func (c contents) load(f Files) (*loaded, error) {
 		return nil, fmt.Errorf("there is no PEM certificate in %s", f.CA)
 	}
 	l.config.RootCAs, l.config.ClientCAs, l.config.ClientAuth = pool, pool, tls.RequireAndVerifyClientCert
-	l.valid = ValidityOf(&pair, pool)
+	l.valid, l.public = ValidityOf(&pair, pool), publicOf(&pair, c.ca, pool)
 	return l, nil
 }

@@ -1,7 +1,7 @@
 // The first page: is anything wrong, where is everything, what is going on.
 
 import { h } from './dom.js';
-import { busiest, conflicts, dot, events, fewMoves, isUrgent, nodeLink, panel, problems, refused, slow, tag } from './parts.js';
+import { busiest, conflicts, dot, events, fewMoves, isUrgent, nodeLink, panel, problems, refused, slow, table, tag } from './parts.js';
 import { count, number, rate, since, span } from './words.js';
 
 const orders = { load: 'load', size: 'size', timers: 'timers' };
@@ -20,6 +20,7 @@ export function show(page, answer) {
     status.problems.length > 0 && problems(status.problems),
     top?.answer?.refused?.length > 0 && panel('Refused', top, refused, h('span', { class: 'quiet' }, 'in the last minute')),
     zones(status),
+    status.links?.length > 0 && network(status.links),
     top?.answer?.slow?.length > 0 && panel('Slow operations', top, slow, h('span', { class: 'quiet' }, 'in the last 2 minutes')),
     top?.answer?.conflicts?.length > 0 && panel('Transaction conflicts', top, conflicts, h('span', { class: 'quiet' }, 'in the last minute')),
     h('div', { class: 'columns' },
@@ -81,6 +82,20 @@ function zones(status) {
           h('span', { class: 'number' }, number(node.members)), h('span', { class: 'number quiet' }, `${number(node.leaders)} lead`));
       })));
   }));
+}
+
+const linkTones = { ok: 'ok', recovering: 'warn', lossy: 'warn' };
+
+// network shows the round trips between all zones. Of more zones than fit, it prefers those whose links are not well.
+function network(links) {
+  const between = new Map(links.flatMap((l) => [[JSON.stringify([l.from, l.to]), l], [JSON.stringify([l.to, l.from]), l]]));
+  const all = [...new Set([...links.filter((l) => l.state !== 'ok'), ...links].flatMap((l) => [l.from, l.to]))];
+  const shown = all.slice(0, 8).sort();
+  const trip = (ms) => ms > 0 && `${ms < 10 ? ms.toFixed(1) : number(ms)} ms `;
+  const cell = (l) => (l ? [trip(1000 * l.round_trip_seconds), l.state !== 'ok' && tag(l.state, linkTones[l.state] ?? 'bad')] : h('span', { class: 'quiet' }, '–'));
+  const rows = shown.map((from) => ({ key: from, cells: [from, ...shown.map((to) => cell(between.get(JSON.stringify([from, to]))))] }));
+  return panel('Network', { answer: rows }, () => table(['Zone', ...shown.map((zone) => `to ${zone}`)], rows),
+    h('span', { class: 'quiet' }, shown.length < all.length ? `round trips between ${shown.length} of ${all.length} zones` : 'round trips'));
 }
 
 // catalogMark marks the nodes that vote in the catalog, which says where all groups belong.

@@ -85,12 +85,12 @@ export async function copy(button, changed) {
 }
 
 // urgent are the kinds of problems that stop commands or endanger data.
-const urgent = new Set(['no_quorum', 'no_leader', 'catalog_no_leader', 'member_failed', 'members_differ', 'disk_full', 'data_removed', 'identity', 'not_joined', 'calls_failing', 'rewind_waits']);
+const urgent = new Set(['node_isolated', 'no_quorum', 'no_leader', 'catalog_no_leader', 'member_failed', 'members_differ', 'disk_full', 'data_removed', 'identity', 'not_joined', 'calls_failing', 'rewind_waits']);
 
 export const isUrgent = (problem) => urgent.has(problem.kind);
 
 // causes are kinds of problems that explain others. They come first.
-const causes = ['catalog_no_leader', 'disk_full', 'node_unreachable', 'node_dead', 'repair_held'];
+const causes = ['node_isolated', 'link_broken', 'link_lossy', 'catalog_no_leader', 'disk_full', 'node_unreachable', 'node_dead', 'repair_held'];
 
 // problems shows problems with their remedies: the causes, then the urgent ones. Of many that are alike, it shows two.
 export function problems(list) {

@@ -129,7 +129,8 @@ export const node = {
         [...(d.blocked ?? []), ...(d.later ?? [])].slice(0, 10).map((text) => h('p', {}, text)),
       ], undrain(n)),
       n.alive && panel('If it stopped now', check, (c) => [
-        h('p', { class: 'why' }, c.critical ? h('strong', { class: 'bad' }, `${count(c.at_risk, 'group')} would lose the quorum.`) : 'Every group would keep its quorum.', c.leaders > 0 && ` ${count(c.leaders, 'group')} would elect another leader.`),
+        h('p', { class: 'why' }, c.at_risk > 0 ? h('strong', { class: 'bad' }, `${count(c.at_risk, 'group')} would lose the quorum.`) : 'Every group would keep its quorum.', c.leaders > 0 && ` ${count(c.leaders, 'group')} would elect another leader.`),
+        c.problems?.map((p) => h('p', { class: 'why' }, h('strong', { class: 'bad' }, 'It could not reconnect: '), p.reason)),
         c.groups.length > 0 && table(['Group', 'Why'], c.groups.slice(0, 10).map((g) => ({ key: g.group, cells: [g.group, g.reason] }))),
       ], n.state === 'active' ? command(`fleetctl node drain ${operand(n.name)}`, {
         text: 'Drain', path: `nodes/${inPath(n)}/drain`, question: `Move all members away from node ${n.name}, so that it can be stopped?`,
