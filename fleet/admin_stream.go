@@ -11,8 +11,9 @@ import (
 // The calls of package client that the node must admit and count itself. Package adminapi does the rest.
 
 func (n adminNode) Beat() callstream.Answer {
+	self := n.peers.Gossip.Self()
 	return callstream.Answer{Count: n.router.Count(), Beat: &callstream.Beat{
-		Node: n.id, Fleet: n.peers.Gossip.Self().Fleet, Ready: n.Ready() == nil, KeySlots: n.router.Versions.FleetHas(feature.KeySlots),
+		Node: n.id, Fleet: self.Fleet, Zone: self.Zone, Ready: n.Ready() == nil, KeySlots: n.router.Versions.FleetHas(feature.KeySlots),
 	}}
 }
 
@@ -46,6 +47,7 @@ func (n adminNode) SessionCommand(ctx context.Context, q *callstream.Request) (r
 		n.metrics.Command.Observe(n.leave(&place, began, err), err)
 		if !renew { // else the client sends it again at once
 			n.outcomes.Count(q.Name, began, err)
+			n.countCaller(q.Name, &q.Options, err)
 		}
 	}
 	return result, renew, err

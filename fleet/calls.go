@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"slices"
 	"time"
@@ -52,6 +51,7 @@ func (n *Node) Commands(ctx context.Context, name string, commands [][]byte, opt
 	}
 	results := n.router.Commands(ctx, began, name, commands, opts...)
 	took := n.leave(&place, began, results[0].Err)
+	n.countCaller(name, new(calloption.Resolve(opts)), results[0].Err) // the commands share one round trip
 	for i := range results {
 		n.metrics.Command.Observe(took, results[i].Err)
 		n.outcomes.Count(name, began, results[i].Err)
@@ -76,6 +76,7 @@ func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...gro
 	result, err := n.router.Query(ctx, began, name, query, opts...)
 	n.metrics.Query.Observe(n.leave(&place, began, err), err)
 	n.outcomes.Count(name, began, err)
+	n.countReader(name, opts, err)
 	return result, err
 }
 
@@ -98,11 +99,7 @@ func (n *Node) admit(ctx context.Context, now time.Time, op, name string, opts [
 // leave returns how long a call took.
 func (n *Node) leave(place *admission.Slot, began time.Time, err error) time.Duration {
 	took := scheduler.Since(n.exec, began)
-	answered := err == nil
-	if !answered {
-		_, answered = errors.AsType[*group.MachineError](err)
-	}
-	n.admission.Leave(place, began, took, answered)
+	n.admission.Leave(place, began, took, isAnswered(err))
 	return took
 }
 
@@ -182,6 +179,7 @@ func (n *Node) command(ctx context.Context, began time.Time, name string, comman
 	if !o.Transaction {
 		result, err := n.router.Command(ctx, began, name, command, opts...)
 		n.outcomes.Count(name, began, err)
+		n.countCaller(name, o, err)
 		return result, err
 	}
 	ctx, cancel := n.router.WithTimeout(ctx)
@@ -198,6 +196,7 @@ func (n *Node) transact(ctx context.Context, began time.Time, p coordinator.Post
 		n.metrics.CountHold(result)
 	} else {
 		n.outcomes.CountTransaction(name, began, steps, result, err)
+		n.countSteps(steps, err)
 	}
 	return result, err
 }

@@ -87,6 +87,7 @@
 //   - [Node.Balance], [Node.Moves], [Node.Plan] and [Node.Skew] show how rebalancing is going. [Node.Explain] says why a
 //     group is where it is, and [Node.WhatIf] predicts the effect of adding or losing nodes.
 //   - [Node.Pause], [Node.Resume], [Node.Limits] and [Node.SetLimits] control rebalancing.
+//   - [Node.SetFollowRule] and [Node.FollowRules] say which groups are led near their callers.
 //
 // # Back up, verify and erase data
 //

@@ -24,6 +24,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/homes"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
@@ -76,6 +77,7 @@ type Node struct {
 	members      *replicastatus.Members
 	control      *control.Control
 	reconciler   *reconcile.Reconciler
+	homes        *homes.Service
 	backups      *backup.Schedule // nil if the node makes none
 	scrubber     *scrub.Scrubber
 	eraser       *erase.Eraser

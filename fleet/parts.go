@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
+	"github.com/raftfleet/raftfleet/internal/cluster/homes"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
@@ -50,6 +51,9 @@ func (n *Node) build(hasFolder bool) {
 	n.members = &replicastatus.Members{
 		Snapshots: &n.host.Snapshots, Directory: &n.host.Directory,
 		Client: n.client, Peers: n.peers, Route: n.router.Table.Get}
+	n.homes = &homes.Service{
+		Policy: homes.NewPolicy(n.catalog, n.types), ID: n.id, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Client: n.client, Router: n.router, Events: n.events,
+	}
 	start, _ := n.bootstrap.Starts.Own()
 	hosted := maps.Clone(n.types)
 	hosted[shard.Type.TypeName()] = shard.Type
@@ -57,7 +61,7 @@ func (n *Node) build(hasFolder bool) {
 		ID: n.id, Boot: n.boot, Name: n.cfg.Name, Log: n.log, Exec: n.exec,
 		Calls: &n.host.Calls, Lifecycle: &n.host.Lifecycle, Snapshots: &n.host.Snapshots, Directory: &n.host.Directory, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions, EffectRunner: n.host.Effects,
 		Client: n.client,
-		Peers:  n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Events: n.events, Draw: n.bootstrap.NewID,
+		Peers:  n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Events: n.events, Draw: n.bootstrap.NewID, Following: n.homes.Policy,
 	}, control.Config{
 		Start: start.Number, Limits: n.cfg.limits(), Rate: n.cfg.Backups.Rate, TempDir: n.tempDir(), Courier: n.courier, Follower: n.bootstrap,
 		Types: hosted, Defaults: n.cfg.Defaults,
@@ -67,7 +71,7 @@ func (n *Node) build(hasFolder bool) {
 		Calls: &n.host.Calls, Lifecycle: &n.host.Lifecycle, Snapshots: &n.host.Snapshots, Directory: &n.host.Directory, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions,
 		Client: n.client,
 		Peers:  n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Control: n.control, Events: n.events,
-		CallTimes: &n.metrics.Times, AllRecorded: n.bootstrap.AllRecorded,
+		CallTimes: &n.metrics.Times, AllRecorded: n.bootstrap.AllRecorded, CatalogChanged: n.homes.Notice,
 	})
 	n.contents = &contents.Reader{Router: n.router, Client: n.client, States: n.control.States, Types: n.types}
 	n.scanner = &scan.Scanner{Exec: n.exec, Calls: &n.host.Calls, Router: n.router, Client: n.client, Types: n.types, Draw: n.bootstrap.NewID}
@@ -120,7 +124,7 @@ func (n *Node) tie() {
 	n.server.Parts = serve.Parts{
 		Deliver: n.host.Messages, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock,
 		Catalog: n.catalog, Router: n.router, Detours: n.wire, Members: n.members, Control: n.control, Reconciler: n.reconciler,
-		Bootstrap: n.bootstrap, Scrubber: n.scrubber, Eraser: n.eraser, Inspector: n.inspector, Scanner: n.scanner, Indexes: n.indexes, Questions: n.questions,
+		Bootstrap: n.bootstrap, Homes: n.homes, Scrubber: n.scrubber, Eraser: n.eraser, Inspector: n.inspector, Scanner: n.scanner, Indexes: n.indexes, Questions: n.questions,
 	}
 	// The admin API listens before the log is read, so the metrics and the inspector exist before what they show.
 	n.metrics.Sources = metrics.Sources{
@@ -133,7 +137,7 @@ func (n *Node) tie() {
 		Store: n.store, Wal: n.wal, Wire: n.wire,
 		Directory: &n.host.Directory, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions, EffectRunner: n.host.Effects,
 		Client: n.client, Peers: n.peers, Catalog: n.catalog, Router: n.router,
-		Members: n.members, Courier: n.courier, Indexes: n.indexes, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
+		Members: n.members, Following: n.homes.Policy, Courier: n.courier, Indexes: n.indexes, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
 		NodeProblems: func() []view.Problem {
 			return slices.Concat(n.certificates.Problems(), n.reloadProblems(), n.settingProblems(), n.backupProblems(), n.inspector.RestoreProblems())
 		}, Planning: scheduler.NewLock(), Refusals: &n.refusals, Conflicts: &n.metrics.Conflicts, Outcomes: &n.outcomes.Tally, EraseProgress: n.eraser.Progress,

@@ -26,6 +26,7 @@ type Definition[S any] struct {
 	typed           []CallOption  // of every call
 	removeAfter     time.Duration // see OnDemand
 	maxGroups       int           // see OnDemand
+	nearCallers     bool          // see LeadNearCallers
 	object          bool          // see DefineObject
 	maxBytes        int           // see MaxStateBytes
 	behavior        int           // see Behavior

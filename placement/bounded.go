@@ -101,6 +101,7 @@ func (s *selection) change(g *group, current Group) {
 	s.addCurrent(g)
 	for _, n := range g.members {
 		n.members.Have-- // it was counted before
+		n.countHome(g, -1)
 		n.charge(g, bytes, -1)
 	}
 	s.repair(g)

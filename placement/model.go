@@ -43,6 +43,7 @@ type class struct {
 
 type zone struct {
 	name   string
+	labels Labels  // that select its nodes
 	active []*node // nodes that may get members
 	nodes  []*node // nodes that have a quota
 	weight float64 // sum over nodes
@@ -58,6 +59,7 @@ type node struct {
 	leads   []*group
 	members load
 	leaders load
+	atHome  load // members of groups whose home is its zone
 	reached step // by the search of passLead
 	shares  [resources]share
 	stored  float64 // like the extra of its bytes, but with the members that leave
@@ -74,7 +76,8 @@ type group struct {
 	leaving   []*node // draining and inactive nodes of the current target, likewise
 	relabeled []*node // nodes of the current target that lack required labels; they stay if no other node has room
 	class     *class
-	forLoad   bool // see Target.ForLoad
+	home      *zone // nil if it has none that counts
+	forLoad   bool  // see Target.ForLoad
 	noQuorum  bool
 	unfit     bool // some members are on nodes without the required labels, and stay
 	repairing bool // set only while repair looks for a replica that it lacks, which may go below a Disk.Floor
@@ -89,7 +92,7 @@ func newModel(in Input) *model {
 	for _, n := range in.Nodes {
 		z := zones[n.Zone]
 		if z == nil {
-			z = &zone{name: n.Zone}
+			z = &zone{name: n.Zone, labels: ZoneLabel + keyEnd + Labels(n.Zone) + valueEnd}
 			zones[n.Zone], m.zones = z, append(m.zones, z)
 		}
 		added := &node{Node: n, zone: z, hash: xxhash.Sum64String(n.ID.String())}
@@ -131,7 +134,11 @@ func newModel(in Input) *model {
 // newGroup returns a group whose members are stored in space, if there are not too many.
 func (m *model) newGroup(g Group, space []*node) group {
 	g.Replicas = max(g.Replicas, 1)
-	return group{Group: g, hash: xxhash.Sum64String(g.Name), members: space, class: m.classOf(g.Require, g.PreferLeader, m.restricting(g.Type))}
+	home := m.homeOf(&g)
+	if home != nil {
+		g.PreferLeader = home.labels
+	}
+	return group{Group: g, home: home, hash: xxhash.Sum64String(g.Name), members: space, class: m.classOf(g.Require, g.PreferLeader, m.restricting(g.Type))}
 }
 
 // classOf returns the class of groups that need some labels, and a type that not all nodes know.
@@ -276,6 +283,7 @@ func (g *group) add(n *node) {
 	g.members = append(g.members, n)
 	n.hosted = append(n.hosted, g)
 	n.members.Have++
+	n.countHome(g, 1)
 	n.charge(g, bytes, 1)
 }
 
@@ -283,6 +291,7 @@ func (g *group) remove(n *node) {
 	g.members = without(g.members, n)
 	n.hosted = without(n.hosted, g)
 	n.members.Have--
+	n.countHome(g, -1)
 	n.charge(g, bytes, -1)
 }
 

@@ -42,6 +42,7 @@ func Place(nodes []Node, census Census, g Group, policy Policy) (Target, bool) {
 	added := m.groups[0]
 	m.repair(added)
 	m.attract(added)
+	m.startAtHome(added)
 	leaders := m.countLeaders()
 	leaders.groups, leaders.alone = total, nil // the census does not know where the others are
 	m.setLeaderQuotas(leaders)

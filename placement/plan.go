@@ -32,6 +32,9 @@ type Group struct {
 	Require Labels
 	// PreferLeader has the labels that the leader's node should have. One member is on such a node if there is one.
 	PreferLeader Labels
+	// Home is the zone of the group's callers. Unless PreferLeader is set, the group prefers a leader there, and the members that groups have in
+	// their homes are balanced over the nodes of each zone.
+	Home string
 	// InCooldown groups moved a short while ago. They are not moved for balance, only for
 	// more urgent reasons.
 	InCooldown bool
@@ -93,7 +96,8 @@ func (m *model) spreadAndBalance() {
 	m.makeRoom()
 	for range maxRounds {
 		spread, relieved := m.spread(), m.relieve(bytes)
-		if !m.balance() && !spread && !relieved {
+		homes := m.balanceHomes()
+		if !m.balance() && !spread && !relieved && !homes {
 			break
 		}
 	}

@@ -153,7 +153,7 @@ func (m *model) onlyNumbersCount() bool {
 
 // mayEven reports whether a member may move to even out the numbers of members.
 func (m *model) mayEven(g *group, from, to *node) bool {
-	return m.mayMove(g, from, to) && to.overload(g, bytes) == 0 && !(g.heavy(calls) && g.leader == from)
+	return m.mayMove(g, from, to) && to.overload(g, bytes) == 0 && !(g.heavy(calls) && g.leader == from) && !g.upsetsHome(from, to)
 }
 
 // mayEvenLead reports whether a member may become the leader to even out the numbers of leaders.

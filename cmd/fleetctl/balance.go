@@ -16,7 +16,7 @@ import (
 func newBalance(a *app) *cobra.Command {
 	return parent("balance", "Inspect and change how groups are balanced",
 		newBalanceStatus(a), newBalancePlan(a), newBalanceMoves(a), newBalanceSkew(a), newBalanceExplain(a), newBalanceWhatIf(a),
-		newBalancePause(a), newBalanceResume(a), newBalanceLimits(a))
+		newBalancePause(a), newBalanceResume(a), newBalanceLimits(a), newBalanceFollow(a))
 }
 
 // headline prints the line above all tables: a state and a sentence.

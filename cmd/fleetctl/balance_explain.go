@@ -62,6 +62,9 @@ func (a *app) printExplanation(_ context.Context, e view.Explanation, maxLines i
 		facts.add("hot", fmt.Sprintf("%.0f calls a second", e.Usage.Calls))
 	}
 	addPlacement(facts, e.Require, e.PreferLeader)
+	if e.Follows != "" {
+		facts.add("follows callers", e.Follows)
+	}
 	if e.Unmet != "" {
 		facts.add("not met", e.Unmet)
 	}

@@ -23,8 +23,8 @@ const (
 )
 
 // Query returns the answer of a group's machine, which is linearizable unless an option asks for less. "This node" in [group.Local],
-// [group.Stale] and [group.AnyMember] is the node that the client asks: the leader, if the client knows it and has its address. The query
-// is tried again, at other nodes, until ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over.
+// [group.Stale] and [group.AnyMember] is the node that the client asks: the leader, if the client knows it and has its address (but see
+// [Config].Zone). The query is tried again, at other nodes, until ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over.
 func (c *Client) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
 	a, err := c.admit("query", name, nil)
 	if err != nil {
@@ -155,7 +155,11 @@ func (k *call) send(ctx context.Context, q *callstream.Request) (*callstream.Ans
 
 // attempt asks one node, which it notes in k.node. It returns an answer, an error, or both.
 func (k *call) attempt(ctx context.Context, q *callstream.Request) (*callstream.Answer, error) {
-	s, err := k.client.awaitStream(ctx, k.leader, k.node)
+	zone := k.client.zone
+	if q.Verb == callstream.Query && q.Options.Read == calloption.Local {
+		zone = "" // only the leader is known to have a replica
+	}
+	s, err := k.client.awaitStream(ctx, zone, k.leader, k.node)
 	if k.node = nil; err != nil {
 		k.final = errors.Is(err, ErrForbidden) && ctx.Err() == nil
 		return nil, err

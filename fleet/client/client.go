@@ -61,6 +61,10 @@ type Config struct {
 	// The client keeps a connection to each, and to no others. Give at least two, so that it can fail over. A call takes one hop less if the
 	// group's leader is among them.
 	Addresses []string
+	// Zone is the zone in which this process runs. The client then sends its calls to nodes of that zone while one of them is ready, and no longer
+	// to the leader. So the fleet sees where the calls come from, see [group.Definition.LeadNearCallers], and a nearby replica answers queries with
+	// [group.Stale]. Queries with [group.Local] still go to the leader. Default: all zones are alike.
+	Zone string
 	// Token is a token of the nodes' AdminToken, with the role all or call:TYPE. White space around it is ignored. Without TLS it is
 	// sent in clear text.
 	Token string
@@ -84,6 +88,7 @@ type Config struct {
 // connections and writes.
 type Client struct {
 	token   string
+	zone    string
 	timeout time.Duration
 	http    *http.Transport
 	nodes   []*node
@@ -124,7 +129,7 @@ func New(c Config) (*Client, error) {
 		return c.Dial(ctx, network, address)
 	}
 	client := &Client{
-		token: token, timeout: cmp.Or(c.CallTimeout, 10*time.Second), groups: newGroups(cmp.Or(c.CachedGroups, 100_000)),
+		token: token, zone: c.Zone, timeout: cmp.Or(c.CallTimeout, 10*time.Second), groups: newGroups(cmp.Or(c.CachedGroups, 100_000)),
 		// A Transport follows no redirects and uses no proxy, so only the given addresses see the token.
 		http: &http.Transport{
 			DialContext: dial, TLSHandshakeTimeout: connectTimeout,

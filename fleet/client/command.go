@@ -183,7 +183,7 @@ func (k *call) takeID(ctx context.Context) (*session, error) {
 		select {
 		case <-opening.done:
 		case <-ctx.Done():
-			if s, _ := k.client.choose(0, nil); s == nil {
+			if s, _ := k.client.choose("", 0, nil); s == nil {
 				return nil, fmt.Errorf("%w; %w", ctx.Err(), k.client.unreachable())
 			}
 			return nil, ctx.Err()

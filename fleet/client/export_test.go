@@ -37,3 +37,15 @@ func (c *Client) FreeKeySlots() int {
 	defer c.keys.mu.Unlock()
 	return len(c.keys.free)
 }
+
+// AwaitReadyNodes returns when the client is connected to all its addresses, and their nodes are ready.
+func (c *Client) AwaitReadyNodes() {
+	for _, n := range c.nodes {
+		for changed := c.changed.next(); ; changed = c.changed.next() {
+			if s := n.stream.Load(); s != nil && s.beat.Load().Ready {
+				break
+			}
+			<-changed
+		}
+	}
+}

@@ -38,9 +38,9 @@ func (c *Client) keepConnected(n *node) {
 	}
 }
 
-// choose returns the best stream for an attempt. It prefers any other node to the one of the last attempt, then nodes that are ready, and
-// then the leader. If there is no stream, it returns nil, and an error if waiting cannot help.
-func (c *Client) choose(leader ident.NodeID, last *node) (best *stream, err error) {
+// choose returns the best stream for an attempt. It prefers any other node to the one of the last attempt, then nodes that are ready, then those
+// in a zone unless that is empty, and then the leader. If there is no stream, it returns nil, and an error if waiting cannot help.
+func (c *Client) choose(zone string, leader ident.NodeID, last *node) (best *stream, err error) {
 	if c.life.Err() != nil {
 		return nil, ErrClosed
 	}
@@ -59,9 +59,12 @@ func (c *Client) choose(leader ident.NodeID, last *node) (best *stream, err erro
 			member = s
 		}
 		if s.node != last {
-			rank += 4
+			rank += 8
 		}
 		if beat.Ready {
+			rank += 4
+		}
+		if zone != "" && beat.Zone == zone {
 			rank += 2
 		}
 		if beat.Node == leader {
@@ -104,10 +107,10 @@ func isRefusal(err error) bool {
 }
 
 // awaitStream is like choose, but waits for a stream.
-func (c *Client) awaitStream(ctx context.Context, leader ident.NodeID, last *node) (*stream, error) {
+func (c *Client) awaitStream(ctx context.Context, zone string, leader ident.NodeID, last *node) (*stream, error) {
 	for {
 		changed := c.changed.next()
-		if s, err := c.choose(leader, last); s != nil || err != nil {
+		if s, err := c.choose(zone, leader, last); s != nil || err != nil {
 			return s, err
 		}
 		select {

@@ -47,7 +47,7 @@ func (w *watcher) run(parent context.Context) error {
 	w.first = time.AfterFunc(w.client.timeout, cancel)
 	defer w.first.Stop()
 	for {
-		s, err := w.client.awaitStream(ctx, 0, w.node)
+		s, err := w.client.awaitStream(ctx, w.client.zone, 0, w.node)
 		if err == nil {
 			w.node = s.node
 			var again bool
@@ -87,7 +87,7 @@ func (w *watcher) follow(ctx context.Context, s *stream) (again bool, err error)
 	for {
 		changed := w.client.changed.next()
 		if !s.beat.Load().Ready { // it may be cut off, and would then not notice new commands
-			if other, _ := w.client.choose(0, s.node); other != nil && other.beat.Load().Ready {
+			if other, _ := w.client.choose(w.client.zone, 0, s.node); other != nil && other.beat.Load().Ready {
 				return true, errNotReady
 			}
 		}

@@ -79,6 +79,9 @@ type Explanation struct {
 	// Require are the labels that nodes need to get a member. PreferLeader are those that the leader's node should have.
 	Require      map[string]string `json:"require,omitempty"`
 	PreferLeader map[string]string `json:"prefer_leader,omitempty"`
+	// Home is the zone in which the group is led because its callers are there. Follows says whether it follows them, and why.
+	Home    string `json:"home,omitempty"`
+	Follows string `json:"follows,omitempty"`
 	// Unmet says which labels cannot be had, and why.
 	Unmet string `json:"unmet,omitempty"`
 	// Usage is set if the group is large or hot.

@@ -48,6 +48,7 @@ const (
 	Moves         Of[[]view.Move]         = "GET /v1/balance/moves?limit"
 	Skew          Of[view.Skew]           = "GET /v1/balance/skew"
 	Limits        Of[[]view.BalanceLimit] = "GET /v1/balance/limits"
+	FollowRules   Of[[]view.FollowRule]   = "GET /v1/balance/follow"
 	WhatIf        Of[view.Outcome]        = "POST /v1/balance/whatif"
 
 	CatalogRecovery Of[view.CatalogRecovery] = "GET /v1/catalog/recovery"

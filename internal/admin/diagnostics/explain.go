@@ -1,6 +1,7 @@
 package diagnostics
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,6 +36,7 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 	v := view.Explanation{Group: g.Name, Replicas: g.Replicas, Members: ns.AllOf(g.ConfiguredNodes()), Target: ns.AllOf(g.TargetNodes()), Preferred: ns.Of(g.Preferred),
 		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), Unmet: unmet(c, g), Usage: viewUsage(c.Usage().Of(g.ID), placement.Disk{}),
 		Cause: g.Cause.Kind.String(), Reason: causeText(c, g, ns), Since: time.Unix(0, g.Since).UTC(), Candidates: []view.Candidate{}}
+	v.Home, v.Follows = g.Home, in.followText(c, g)
 	if x.Target != nil {
 		v.Next = x.Target.Cause.Kind.String() + ": " + targetText(c, x.Target, ns)
 		v.Held = heldBack(planner.HolderOf(c, in.NodeLimits, in.Clock.Now(), in.Peers.Hears), g, x.Target.Cause.Kind, true)
@@ -42,7 +44,7 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 	for _, n := range x.Candidates {
 		v.Candidates = append(v.Candidates, view.Candidate{Node: ns.Of(n.ID), Zone: n.Zone, State: n.State.String(), Rank: n.Rank,
 			Member: n.Holds, Leader: n.Leads, InZone: n.InZone, Members: n.Members.Have, Quota: rounded(n.Members.Quota, 1000),
-			Usage: viewUsage(n.Usage, n.Disk), Why: verdictText(&n, x.Target, g, ns)})
+			Usage: viewUsage(n.Usage, n.Disk), Why: verdictText(c, &n, x.Target, g, ns)})
 	}
 	return v, nil
 }
@@ -104,7 +106,7 @@ func heldBack(h *planner.Holder, g *catalog.Group, kind placement.Kind, alone bo
 }
 
 // verdictText says why a node should hold a member of a group, or should not.
-func verdictText(c *placement.Candidate, t *placement.Target, g *catalog.Group, ns catalog.Names) string {
+func verdictText(of *catalog.Machine, c *placement.Candidate, t *placement.Target, g *catalog.Group, ns catalog.Names) string {
 	state := c.State.String()
 	if c.State == placement.Active && c.Returned {
 		state = "back for a short while only"
@@ -120,7 +122,7 @@ func verdictText(c *placement.Candidate, t *placement.Target, g *catalog.Group, 
 		}
 		return "it holds a member, which stays"
 	case placement.Gets, placement.Loses:
-		return planner.CauseText(t.Cause, ns)
+		return cmp.Or(homeText(of, g, t.Cause, ns), planner.CauseText(t.Cause, ns))
 	case placement.NotActive:
 		return "it is " + state + ": it gets no members"
 	case placement.ZoneFull:

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/homes"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
@@ -61,6 +62,7 @@ type Inspector struct {
 	Indexes      *indexes.Service
 
 	Reconciler *reconcile.Reconciler
+	Following  *homes.Policy
 	Bootstrap  *bootstrap.Bootstrap
 	Events     *events.Log
 	Elections  *events.Log // apart, since a lost node causes many of them
@@ -131,6 +133,7 @@ func (in *Inspector) Questions() api.Answers {
 	fromCatalog(in, a, api.Moves, in.moves)
 	fromCatalog(in, a, api.Skew, in.skew)
 	fromCatalog(in, a, api.Limits, in.limits)
+	fromCatalog(in, a, api.FollowRules, in.followRules)
 	fromCatalog(in, a, api.WhatIf, oneByOne(in, in.whatIf))
 	api.Answer(a, api.CatalogRecovery, in.catalogRecovery)
 	return a

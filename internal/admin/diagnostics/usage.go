@@ -1,6 +1,7 @@
 package diagnostics
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -29,6 +30,9 @@ func usageRatio[T int64 | float64](have, quota T) float64 {
 // targetText says why a group should get a target, and what it weighs if it is large or hot.
 func targetText(c *catalog.Machine, t *placement.Target, ns catalog.Names) string {
 	text := planner.CauseText(t.Cause, ns)
+	if g, ok := c.GroupByID(t.Group); ok {
+		text = cmp.Or(homeText(c, g, t.Cause, ns), text)
+	}
 	if t.ForLoad && t.Cause.Kind == placement.Lead {
 		text += ", which has too many calls"
 	}
@@ -39,6 +43,9 @@ func targetText(c *catalog.Machine, t *placement.Target, ns catalog.Names) strin
 func causeText(c *catalog.Machine, g *catalog.Group, ns catalog.Names) string {
 	if g.Cause.Kind == 0 {
 		return planner.GroupCause(g, ns)
+	}
+	if text := homeText(c, g, g.Cause, ns); text != "" && !g.Back {
+		return text
 	}
 	return planner.GroupCause(g, ns) + weightText(c.Usage().Of(g.ID))
 }

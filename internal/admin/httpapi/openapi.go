@@ -98,6 +98,7 @@ var descriptions = []description{
 	asks(api.Skew, "how evenly nodes and zones are loaded"),
 	asks(api.WhatIf, "what would move after a change; changes nothing"),
 	asks(api.Limits, "the limits of balancing"),
+	asks(api.FollowRules, "which groups are led near their callers; the first rule that matches counts"),
 
 	asks(api.CatalogRecovery, "what a recovery of the catalog would do; changes nothing"),
 

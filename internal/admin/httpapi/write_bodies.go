@@ -156,6 +156,16 @@ func checkLimits(_ string, b LimitsBody) error {
 	return nil
 }
 
+func checkFollowRule(_ string, r view.FollowRule) error {
+	switch {
+	case r.Type == "" && r.Prefix == "":
+		return newError(KindInvalid, "give a type, a prefix or both", "the rule selects no groups")
+	case r.Mode != view.FollowOn && r.Mode != view.FollowOff && r.Mode != view.FollowReset:
+		return newError(KindInvalid, "use on, off or reset", fmt.Sprintf("mode is %.20q", r.Mode))
+	}
+	return cmp.Or(checkNote("type", r.Type), checkNote("prefix", r.Prefix))
+}
+
 func checkEffects(_ string, f view.EffectFilter) error {
 	for _, field := range [][2]string{{"group", f.Group}, {"type", f.Type}, {"action", f.Action}, {"id", f.ID}} {
 		if err := checkName(field[0], field[1]); err != nil && field[1] != "" {

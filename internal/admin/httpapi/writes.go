@@ -164,6 +164,11 @@ var (
 		summary: "set limits of balancing; an empty value restores the default",
 		check:   checkLimits,
 	})
+	SetFollowRule = declare(Write[view.FollowRule, struct{}]{
+		route: "POST /v1/balance/follow", event: "follow",
+		summary: "say whether the groups of a type or prefix are led near their callers; the mode is on, off or reset",
+		check:   checkFollowRule,
+	})
 	RecoverCatalog = declare(Write[RecoverCatalogBody, struct{}]{
 		route: "POST /v1/catalog/recover", event: "recover",
 		summary: "replace a catalog that lost the majority of its voters; the last changes of the fleet can be lost",

@@ -116,6 +116,7 @@ const (
 	DirectTransactions   Feature = 6 // a transaction does not lock its coordinator. Release 5 did that for two groups, with requests that are declined now
 	KeySlots             Feature = 6 // the key of a client's transaction replaces that of an earlier one, whose call is over
 	TransactionFunctions Feature = 6 // the steps of a transaction can require the answers that a function has seen, and objects can be held for it
+	Homes                Feature = 6 // the catalog records the zone of a group's callers, and nodes report where calls come from
 	GlobalIndexes        Feature = 6 // objects keep indexes across objects, and the catalog records them
 	LeaseChanges         Feature = 6 // the lease of a group can change, because followers decline a promise that they cannot keep
 	CanceledWatches      Feature = 6 // a poll of a watch has a ticket, so that its query stops when the watcher leaves

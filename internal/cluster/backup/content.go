@@ -39,6 +39,8 @@ type Head struct {
 	Groups map[string]int `json:"groups"`
 	// Limits are the limits of balancing that operators have changed.
 	Limits map[string]string `json:"limits,omitempty"`
+	// Follow has the rules of operators for leading groups near their callers. Backups of release 5 and older have none.
+	Follow []FollowRule `json:"follow,omitempty"`
 	// Histories says how much history the types keep. Backups of release 4 and older have none.
 	Histories map[string]HistoryPolicy `json:"histories,omitempty"`
 	// Processes identifies the processes of the nodes that said how far their logs go.
@@ -48,6 +50,13 @@ type Head struct {
 
 	// Verdict is stored at the end of the backup, so a reader sets it only there.
 	Verdict Verdict `json:"-"`
+}
+
+// FollowRule is a catalog.FollowRule.
+type FollowRule struct {
+	Type   string `json:"type,omitempty"`
+	Prefix string `json:"prefix,omitempty"`
+	On     bool   `json:"on"`
 }
 
 // HistoryPolicy is that of a type.

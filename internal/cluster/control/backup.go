@@ -125,6 +125,9 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 		NextGroup: c.NextGroup(), Groups: make(map[string]int), Limits: planner.Changed(c.Settings()),
 		Histories: make(map[string]backup.HistoryPolicy),
 	}
+	for _, r := range c.FollowRules() {
+		head.Follow = append(head.Follow, backup.FollowRule(r))
+	}
 	if o.Since != nil {
 		if b.on.Fleet != head.Fleet || b.on.Restored != head.Restored { // the same indexes can stand for other states
 			return v, fmt.Errorf("backup %s is of another fleet, or of a time before the data folders were restored: make a full backup: %w", b.on.ID, catalog.ErrRefused)

@@ -95,6 +95,7 @@ type Request struct {
 	Reuse    *ReuseRequest    `msgpack:"n,omitempty"`
 	Cut      *CutRequest      `msgpack:"p,omitempty"`
 	Commits  *view.Selection  `msgpack:"o,omitempty"`
+	Follow   *view.FollowRule `msgpack:"h,omitempty"`
 	Rivals   *RivalsRequest   `msgpack:"v,omitempty"`
 
 	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
@@ -162,6 +163,8 @@ func (ctl *Control) do(ctx context.Context, r Request) error {
 		return ctl.Nodes.setNodeState(ctx, c, r.State)
 	case r.Forget != nil:
 		return ctl.Nodes.forgetNode(ctx, c, r.Forget)
+	case r.Follow != nil:
+		return ctl.Balancing.setFollowRule(ctx, r.Follow)
 	case r.Settings != nil:
 		return ctl.Balancing.changeSettings(ctx, r.Settings)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/homes"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -24,6 +25,7 @@ import (
 // Deps has the parts of a node that all jobs work with. Its methods are the steps that they share, such as reading the catalog and
 // asking a group's leader. All fields are required.
 type Deps struct {
+	Following    *homes.Policy
 	ID           ident.NodeID
 	Boot         uint64 // identifies this process
 	Name         string

@@ -40,9 +40,10 @@ type AddRequest struct {
 	Replicas     int
 	Labels       catalog.Labels
 	Config       []byte
-	Restore      bool // begin with the archive of this name; its type and configuration are the default
-	MaxOfType    int  // refuse the group if the fleet has as many of its type; 0: no limit
-	MaxLingering int  `msgpack:",omitempty"` // likewise, for the groups of its type that linger
+	Restore      bool   // begin with the archive of this name; its type and configuration are the default
+	MaxOfType    int    // refuse the group if the fleet has as many of its type; 0: no limit
+	MaxLingering int    `msgpack:",omitempty"` // likewise, for the groups of its type that linger
+	Zone         string `msgpack:",omitempty"` // of the node that asks, see creatorZone
 
 	// These are for AddWithState, see catalog.AddGroup.
 	Load          bool
@@ -81,21 +82,22 @@ func (ctl *Groups) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group,
 	ctl.awaitNodes(ctx, c, r.Replicas)
 	var members []ident.NodeID
 	var preferred ident.NodeID
+	home := ctl.firstHome(r.Name, r.Type, r.Labels, r.Zone)
 	if r.Load || r.Recovered != "" { // a restore or a recovery must not stop halfway for lack of memory
-		members, preferred, err = ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, r.Labels, r.Recovered != "")
+		members, preferred, err = ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, r.Labels, home, r.Recovered != "")
 	} else {
-		members, preferred, err = ctl.newPlacer(c).sparing(ctl.Health.RefusesLoads).place(r.Name, r.Type, r.Replicas, r.Labels)
+		members, preferred, err = ctl.newPlacer(c).sparing(ctl.Health.RefusesLoads).place(r.Name, r.Type, r.Replicas, r.Labels, home)
 	}
 	if err != nil && r.Recovered != "" && r.Labels.Require != "" {
 		// A recovered group on other nodes is better than none. It moves when there are nodes with the labels.
-		members, preferred, err = ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, catalog.Labels{}, true)
+		members, preferred, err = ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, catalog.Labels{}, home, true)
 	}
 	if err != nil {
 		return nil, err
 	}
 	add := &catalog.AddGroup{
 		Name: r.Name, Type: r.Type, Replicas: r.Replicas, Labels: r.Labels, Config: r.Config, Members: members, Preferred: preferred, MaxOfType: r.MaxOfType,
-		Load: r.Load, Replaces: r.Replaces, ReplacesEpoch: r.ReplacesEpoch, Recovered: r.Recovered,
+		Load: r.Load, Replaces: r.Replaces, ReplacesEpoch: r.ReplacesEpoch, Recovered: r.Recovered, Home: home,
 	}
 	result, err := ctl.Router.ProposeTo(ctx, c.ID(), add)
 	if err != nil && r.Recovered == "" {
@@ -174,13 +176,13 @@ func (ctl *Groups) awaitNodes(ctx context.Context, c *catalog.Machine, replicas 
 }
 
 // chooseMembers places a new group on nodes that are alive. The planner balances it later if necessary.
-func (ctl *Groups) chooseMembers(c *catalog.Machine, name, typeName string, replicas int, l catalog.Labels, recovers bool) ([]ident.NodeID, ident.NodeID, error) {
+func (ctl *Groups) chooseMembers(c *catalog.Machine, name, typeName string, replicas int, l catalog.Labels, home string, recovers bool) ([]ident.NodeID, ident.NodeID, error) {
 	p := ctl.newPlacer(c)
 	p.recovers = recovers
 	if g, ok := c.Group(name); ok && recovers {
 		p.usage = c.Usage().Of(g.ID)
 	}
-	return p.place(name, typeName, replicas, l)
+	return p.place(name, typeName, replicas, l, home)
 }
 
 // placer places one new group after another.
@@ -229,7 +231,7 @@ func (p *placer) withMemory(nodes []placement.Node, replicas int) ([]placement.N
 	return nodes, nil
 }
 
-func (p *placer) place(name, typeName string, replicas int, l catalog.Labels) ([]ident.NodeID, ident.NodeID, error) {
+func (p *placer) place(name, typeName string, replicas int, l catalog.Labels, home string) ([]ident.NodeID, ident.NodeID, error) {
 	if !slices.ContainsFunc(p.nodes, func(node placement.Node) bool { return node.Has(l.Require) }) && len(p.nodes) > 0 {
 		return nil, 0, fmt.Errorf("no node has %s, which the members of the group need: start nodes with these labels first: %w", l.Require, catalog.ErrRefused)
 	}
@@ -244,7 +246,7 @@ func (p *placer) place(name, typeName string, replicas int, l catalog.Labels) ([
 		return nil, 0, err
 	}
 	nodes = preferTrusted(nodes, replicas)
-	g := placement.Group{Name: name, Replicas: replicas, Require: l.Require, PreferLeader: l.PreferLeader, Usage: p.usage}
+	g := placement.Group{Name: name, Replicas: replicas, Require: l.Require, PreferLeader: l.PreferLeader, Home: home, Usage: p.usage}
 	t, ok := placement.Place(nodes, p.census, g, p.policy)
 	switch {
 	case len(nodes) > 0 && (!ok || !p.recovers && 2*len(t.Members) <= min(replicas, len(nodes))):

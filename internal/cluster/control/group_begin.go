@@ -24,6 +24,8 @@ type BeginRequest struct {
 	Names []string
 	// Create, if set, has the groups added that do not exist. It has no Name.
 	Create *AddRequest `msgpack:",omitempty"`
+	// Zone is that of the node whose calls begin the groups, see creatorZone.
+	Zone string `msgpack:",omitempty"`
 }
 
 // BeginReply says what became of a BeginRequest.
@@ -151,7 +153,7 @@ func (r *AddRequest) alike(o *AddRequest) bool {
 
 func (ctl *Groups) beginWaiting(ctx context.Context, b *beginning) {
 	names := slices.Sorted(maps.Keys(b.errs)) // sorted for the simulator
-	created, refused, err := ctl.beginNow(ctx, BeginRequest{names, b.create})
+	created, refused, err := ctl.beginNow(ctx, BeginRequest{Names: names, Create: b.create, Zone: ctl.creatorZone()})
 	if b.created = created; err != nil && ctx.Err() != nil {
 		err = rpc.ErrClosed
 	}
@@ -293,12 +295,13 @@ func (ctl *Groups) placeUnused(ctx context.Context, c *catalog.Machine, r *Begin
 			ctl.awaitNodes(ctx, c, replicas)
 			p = ctl.newPlacer(c).sparing(ctl.Health.RefusesLoads)
 		}
-		members, preferred, err := p.place(name, typeName, replicas, labels)
+		home := ctl.firstHome(name, typeName, labels, r.Zone)
+		members, preferred, err := p.place(name, typeName, replicas, labels, home)
 		if err != nil {
 			refused[name] = rpc.AnswerFor(fmt.Errorf("begin group %q: %w", name, err))
 			continue
 		}
-		begin.Groups = append(begin.Groups, catalog.Begin{Name: name, Members: members, Preferred: preferred})
+		begin.Groups = append(begin.Groups, catalog.Begin{Name: name, Members: members, Preferred: preferred, Home: home})
 	}
 	return begin, refused
 }

@@ -40,7 +40,7 @@ func (ctl *Groups) Add(ctx context.Context, name string, r *NewGroup) error {
 	if err := ctl.complete(r); err != nil {
 		return fail(err)
 	}
-	r.Name = name
+	r.Name, r.Zone = name, ctl.creatorZone()
 	if err := ctl.addWith(ctx, r); err != nil {
 		return fail(err)
 	}
@@ -247,7 +247,7 @@ func (ctl *Groups) creation(name, typeName string, o *calloption.OnDemand) (r Ad
 		return r, UnknownType(ctl.Name, ctl.types, typeName)
 	}
 	return AddRequest{
-		Type: typeName, Replicas: o.Replicas, MaxOfType: o.MaxGroups, MaxLingering: o.MaxLingering,
+		Type: typeName, Replicas: o.Replicas, MaxOfType: o.MaxGroups, MaxLingering: o.MaxLingering, Zone: ctl.creatorZone(),
 		Config: rsm.EncodeConfig(defaultsOf(ctl.types[typeName], ctl.defaults)),
 		Labels: LabelsOf(&group.Placement{Require: o.Require, PreferLeader: o.PreferLeader}),
 	}, nil

@@ -55,7 +55,7 @@ func (ctl *Recoveries) recoverGroup(ctx context.Context, r *RecoverRequest) erro
 		return err
 	}
 	// See whether there are nodes for the new group before the survivor is fenced.
-	if _, _, err := ctl.groups.chooseMembers(c, r.Name, g.Type, g.Replicas, catalog.Labels{}, true); err != nil {
+	if _, _, err := ctl.groups.chooseMembers(c, r.Name, g.Type, g.Replicas, catalog.Labels{}, "", true); err != nil {
 		return err
 	}
 	how := fmt.Sprintf("recovered by an operator through node %s, from the member on node %s; not reached: %s", r.Through, ns.Of(from.Node), found.missing(ns))

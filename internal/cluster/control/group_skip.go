@@ -61,7 +61,7 @@ func (ctl *Recoveries) skipCommands(ctx context.Context, r *SkipRequest) error {
 	if _, err := skipFrom(ctl.halts(ctx, g, engine.HaltRequest{}), r.At, ns); err != nil {
 		return err
 	}
-	if _, _, err := ctl.groups.chooseMembers(c, r.Name, g.Type, g.Replicas, catalog.Labels{}, true); err != nil {
+	if _, _, err := ctl.groups.chooseMembers(c, r.Name, g.Type, g.Replicas, catalog.Labels{}, "", true); err != nil {
 		return err
 	}
 	ctl.halts(ctx, g, engine.HaltRequest{Stop: true}) // a leader that hangs would cancel the next phase, see Reopen

@@ -133,7 +133,7 @@ func (ctl *Restores) addedAny(held []catalog.Restore) bool {
 	return c == nil || slices.ContainsFunc(held, c.HasRestored)
 }
 
-// addAll adds the selected groups of a backup, and with all of them the limits of balancing. Unless first is 0, their GroupIDs begin there.
+// addAll adds the selected groups of a backup, and with all of them the limits and rules of balancing. Unless first is 0, their GroupIDs begin there.
 func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func(backup.Target) (view.Restored, error), first ident.GroupID, o view.RestoreOptions) (view.Restored, error) {
 	if o.All() {
 		if err := ctl.restoreLimits(ctx, head); err != nil {
@@ -245,6 +245,12 @@ func (ctl *Restores) restoreLimits(ctx context.Context, head *backup.Head) error
 	limits := make(map[string]string)
 	for name, value := range head.Limits {
 		if key, text, err := planner.Setting(name, value); err == nil { // a newer program may have had others
+			limits[key] = text
+		}
+	}
+	for _, r := range head.Follow {
+		if rule := catalog.FollowRule(r); rule.Check() == nil {
+			key, text := rule.Setting()
 			limits[key] = text
 		}
 	}

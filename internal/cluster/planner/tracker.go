@@ -47,7 +47,7 @@ func (t *tracker) follow(now time.Time, c *catalog.Machine, nodes []catalog.Node
 			if t.stale = true; t.plan != nil && !t.changesNothing() {
 				t.changed[id] = true
 			}
-			t.urgent = t.urgent || ok && (len(g.Target) != g.Replicas || g.Labels != catalog.Labels{})
+			t.urgent = t.urgent || ok && (len(g.Target) != g.Replicas || g.Labels != catalog.Labels{} || awayFromHome(c, g))
 			if !ok {
 				delete(t.moving, id)
 				delete(t.unfinished, id)
@@ -68,6 +68,15 @@ func (t *tracker) follow(now time.Time, c *catalog.Machine, nodes []catalog.Node
 	}
 	t.stale = t.stale || t.cooldownUntil != 0 && t.cooldownUntil <= now.UnixNano()
 	t.input = in
+}
+
+// awayFromHome reports whether a group has a home, and its preferred leader is elsewhere.
+func awayFromHome(c *catalog.Machine, g *catalog.Group) bool {
+	if g.Home == "" {
+		return false
+	}
+	leader, _ := c.Node(g.Preferred)
+	return leader.Zone != g.Home
 }
 
 // changesNothing reports whether there is a plan in which every group stays as it is.
@@ -224,7 +233,7 @@ func placementGroups(c *catalog.Machine, now int64, cooldownUntil *int64) iter.S
 
 func placementGroup(g *catalog.Group, usage *catalog.Usage) placement.Group {
 	one := placement.Group{ID: g.ID, Name: g.Name, Type: g.Type, Replicas: g.Replicas, Members: g.TargetNodes(), Leader: g.Preferred,
-		Require: g.Labels.Require, PreferLeader: g.Labels.PreferLeader, Usage: usage.Of(g.ID)}
+		Require: g.Labels.Require, PreferLeader: g.Labels.PreferLeader, Home: g.Home, Usage: usage.Of(g.ID)}
 	if !slices.Equal(g.Configured(), g.Target) { // otherwise they need no memory of their own
 		one.Voters = g.ConfiguredNodes()
 	}

@@ -115,6 +115,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			if c != of {
 				of, seen = c, 0
 			}
+			r.CatalogChanged(c)
 			limits, _ := planner.FromSettings(c.Settings(), r.Limits)
 			r.Snapshots.LimitSnapshots(snapshotlimit.Limit{Count: limits.SnapshotsOut, All: limits.FixedSnapshotsOut}, snapshotlimit.Limit{Count: limits.SnapshotsIn, All: limits.FixedSnapshotsIn})
 			r.snapshotsFixed.Store(limits.FixedSnapshotsOut || limits.FixedSnapshotsIn)

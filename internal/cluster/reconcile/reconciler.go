@@ -53,6 +53,8 @@ type Config struct {
 	Control   *control.Control
 	Events    *events.Log
 	CallTimes *CallTimes
+	// CatalogChanged is called with this node's copy after it has changed. It must not block.
+	CatalogChanged func(*catalog.Machine)
 	// AllRecorded is called when the host has every member that the catalog listed for it before the node started, unless the host
 	// has engine.TrustNew.
 	AllRecorded func() error

@@ -30,6 +30,8 @@ type Definition interface {
 	Stored(object []byte) appversion.Stored
 	// Object reports whether the type's groups should be objects, and how many bytes the state of one that is an object may have.
 	Object() (wanted bool, limit int)
+	// FollowsCallers reports whether the type's groups should be led near their callers.
+	FollowsCallers() bool
 	// Behavior returns the newest version of the type's behavior.
 	Behavior() int
 	// Fields returns the paths of the state's fields, and one that stands for its version. There are none if it writes its own snapshots.

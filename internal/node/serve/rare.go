@@ -43,6 +43,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return s.Scanner.Serve(ctx, op, body)
 	case rpc.OpIndexRead:
 		return s.Indexes.Serve(ctx, body)
+	case rpc.OpCallers:
+		return rpc.Perform(ctx, body, s.Homes.Receive)
 	case rpc.OpPast:
 		return rpc.Handle(body, rpc.With(ctx, s.Router.ServePast))
 	case rpc.OpLocate:

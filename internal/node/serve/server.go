@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
+	"github.com/raftfleet/raftfleet/internal/cluster/homes"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
@@ -53,6 +54,7 @@ type Parts struct {
 	Control    *control.Control
 	Reconciler *reconcile.Reconciler
 	Bootstrap  *bootstrap.Bootstrap
+	Homes      *homes.Service
 	Scrubber   *scrub.Scrubber
 	Eraser     *erase.Eraser
 	Inspector  *diagnostics.Inspector

@@ -94,6 +94,7 @@ const (
 	OpIndexRead                           // a globalindex.Read as a query, from a node that has no copy of the catalog
 	OpMembersDigest                       // a node: a digest of the members that the current catalog lists for it
 	OpTicketWatch                         // group(8) ticket(16) index(8) sum(16) query: an OpWatch that OpCancelQuery can cancel
+	OpCallers                             // homes.Report: the calls of groups that have entered the fleet at the sender
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

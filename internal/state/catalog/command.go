@@ -66,6 +66,9 @@ var commandTypes = [...]reflect.Type{
 	32: reflect.TypeFor[*BeginRewind](),
 	33: reflect.TypeFor[*AdvanceRewind](),
 	34: reflect.TypeFor[*SwapSetting](),
+	35: reflect.TypeFor[*SetHomes](),
+	36: reflect.TypeFor[*addAtHome](),
+	37: reflect.TypeFor[*beginAtHome](),
 }
 
 // Encode returns the bytes to propose. It refuses a command beyond the limits with
@@ -74,6 +77,7 @@ func Encode(command Command) ([]byte, error) {
 	if err := command.check(); err != nil {
 		return nil, err
 	}
+	command = withHomes(command)
 	k := slices.Index(commandTypes[:], reflect.TypeOf(command))
 	if k < 0 {
 		return nil, fmt.Errorf("catalog: encode command: %T has no kind", command)

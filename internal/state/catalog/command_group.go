@@ -30,6 +30,7 @@ type AddGroup struct {
 	Members       []ident.NodeID
 	Preferred     ident.NodeID
 	MaxOfType     int
+	Home          string // see Spec.Home
 }
 
 func (a *AddGroup) fields(c *coder) {
@@ -52,7 +53,7 @@ func (a *AddGroup) check() error {
 		return refuse(group.ErrInvalidArgument, "group %q replaces another one without its state: load it", a.Name)
 	}
 	return cmp.Or(checkName("name", a.Name), checkName("type", a.Type), checkReplicas(a.Replicas), a.Labels.Check(), checkNodes(a.Members, a.Preferred),
-		checkSize("config", a.Config, MaxConfig), checkText("recovered", a.Recovered, MaxReason))
+		checkSize("config", a.Config, MaxConfig), checkText("recovered", a.Recovered, MaxReason), checkHome(a.Home))
 }
 
 func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
@@ -72,7 +73,7 @@ func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		return nil, err
 	}
 	g := &Group{
-		Name: a.Name, Spec: &Spec{Type: a.Type, Replicas: a.Replicas, Labels: a.Labels, Config: string(a.Config), FirstConfig: string(a.Config)},
+		Name: a.Name, Spec: &Spec{Type: a.Type, Replicas: a.Replicas, Labels: a.Labels, Config: string(a.Config), FirstConfig: string(a.Config), Home: a.Home},
 		Membership: &Membership{Preferred: a.Preferred, Progress: new(Progress)}, Rare: &Rare{Recovered: a.Recovered},
 	}
 	if a.Load {

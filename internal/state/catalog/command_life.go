@@ -79,17 +79,24 @@ func (m *Machine) NumLingering(typeName string) (n int) {
 }
 
 // withLife marks a phase that a life follows. So the record of a group that has never lingered has the bytes that it had in release 3.
-const withLife = 1 << 6
+// withHome does the same for a home, which release 5 does not have.
+const withLife, withHome = 1 << 6, 1 << 5
 
-func phaseAndLife(c *coder, r *Rare) {
+func markedPhase(c *coder, r *Rare, home *string) {
 	marked := r.Phase
 	if r.Life != 0 {
 		marked |= withLife
 	}
+	if *home != "" {
+		marked |= withHome
+	}
 	if enum(c, &marked); marked&withLife != 0 {
 		c.uint(&r.Life)
 	}
+	if marked&withHome != 0 {
+		c.string(home, MaxName)
+	}
 	if c.dec != nil {
-		r.Phase = marked &^ withLife
+		r.Phase = marked &^ (withLife | withHome)
 	}
 }

@@ -62,6 +62,7 @@ func (s *SetSettings) apply(m *Machine, _ moment) (func(*coder), error) {
 		return nil, refuse(ErrLimit, "the fleet would have %d settings, at most %d are possible: remove some first", len(next), MaxSettings)
 	}
 	m.settings = next
+	m.publishFollowRules()
 	return nothing, nil
 }
 

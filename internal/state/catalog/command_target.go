@@ -117,6 +117,9 @@ func (m *Machine) setTarget(t Target, now int64) TargetOutcome {
 	if next.Preferred == g.Preferred && slices.Equal(next.Target, g.Target) {
 		return outcome
 	}
+	if t.Cause.ByOperator && g.Home != "" && t.Preferred != 0 { // otherwise the planner would take the leadership back
+		next.Home = m.nodes[t.Preferred].Zone
+	}
 	next.updateNamed(g)
 	next.Epoch++
 	next.Cause, next.Since = t.Cause, now

@@ -111,6 +111,7 @@ type Begin struct {
 	Name      string
 	Members   []ident.NodeID
 	Preferred ident.NodeID
+	Home      string // see Spec.Home
 }
 
 func (b *BeginGroups) fields(c *coder) {
@@ -132,7 +133,7 @@ func (b *BeginGroups) check() error {
 		return refuse(group.ErrInvalidArgument, "%d groups are named: give 1 to %d", n, MaxChanges)
 	}
 	for _, one := range b.Groups {
-		if err := cmp.Or(checkName("name", one.Name), checkNodes(one.Members, one.Preferred)); err != nil {
+		if err := cmp.Or(checkName("name", one.Name), checkNodes(one.Members, one.Preferred), checkHome(one.Home)); err != nil {
 			return err
 		}
 	}
@@ -184,7 +185,7 @@ func (b *BeginGroups) apply(m *Machine, at moment) (func(*coder), error) {
 		default:
 			spec = created
 		}
-		g := &Group{Name: one.Name, Spec: spec, Membership: &Membership{Preferred: one.Preferred, Progress: new(Progress)}, Rare: usual}
+		g := &Group{Name: one.Name, Spec: spec.at(one.Home), Membership: &Membership{Preferred: one.Preferred, Progress: new(Progress)}, Rare: usual}
 		m.beginGroup(g, one.Members, at)
 		begun = append(begun, g.ID)
 	}

@@ -72,7 +72,7 @@ func (g *Group) partFields(c *coder) {
 	}
 	g.Spec.fields(c)
 	g.Membership.fields(c)
-	g.Rare.fields(c)
+	g.Rare.fields(c, &g.Home)
 }
 
 func (s *Spec) fields(c *coder) {
@@ -102,11 +102,12 @@ func (m *Membership) fields(c *coder) {
 	c.uint(&m.NextMember)
 }
 
-func (r *Rare) fields(c *coder) {
+// fields also visits the home of the group, since only the phase has room to mark it.
+func (r *Rare) fields(c *coder, home *string) {
 	c.bool(&r.Loaded)
 	c.bool(&r.Back)
 	c.int(&r.Failures)
-	phaseAndLife(c, r)
+	markedPhase(c, r, home)
 	c.uint(&r.PhaseEpoch)
 	c.int64(&r.PhaseSince)
 	c.bool(&r.Unconfirmed)

@@ -15,7 +15,7 @@ import (
 func TestHazard340_TheCatalogKnowsWhichObjectsAreLost(t *testing.T) {
 	f := newFixture(t, 3)
 	typeName := f.add("stays", 1).Type
-	if _, err := f.m.LostAt(typeName, f.m.Time(), 0); !errors.Is(err, group.ErrNoHistory) || snapshotOf(t, f.m)[0] == snapshotVersion {
+	if _, err := f.m.LostAt(typeName, f.m.Time(), 0); !errors.Is(err, group.ErrNoHistory) || snapshotOf(t, f.m)[0] >= versionWithoutHomes {
 		t.Fatalf("without history: %v, format %d", err, snapshotOf(t, f.m)[0])
 	}
 	f.must(&SetHistory{Type: typeName, Policy: history.Policy{Keep: time.Hour}})

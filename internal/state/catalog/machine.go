@@ -20,6 +20,7 @@ type Machine struct {
 	usage     atomic.Pointer[Usage]               // likewise, see Usage
 	builds    atomic.Pointer[appversion.Fleet]    // derived from nodes, see Builds
 	published atomic.Pointer[map[string]*History] // histories, see History
+	follow    atomic.Pointer[FollowRules]         // derived from settings
 
 	mu sync.RWMutex
 	tables
@@ -45,6 +46,7 @@ type tables struct {
 	nextMember uint64              // of the catalog's own group
 	origin     origin              // zero in the first catalog of the fleet
 	hasLives   bool                // a SetLife or SetDrain was applied, so all nodes can read lives and drains
+	hasHomes   bool                // a group has had a home, so all nodes can read homes
 	drains     []drain             // the oldest first
 	histories  map[string]*History // by type; replaced, never changed
 	rewind     Rewind
@@ -86,7 +88,7 @@ func (m *Machine) clear() {
 	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
 	m.archives, m.lingering, m.hasLives = make(map[string]*Group), make(map[string]int), false
 	m.unused, m.drains, m.histories, m.rewind = newUnused(), nil, nil, Rewind{}
-	m.settings = make(map[string]string)
+	m.settings, m.hasHomes = make(map[string]string), false
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
 	m.unsettled, m.shared = btree.NewG(degree, func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}
 }
@@ -184,6 +186,7 @@ func (m *Machine) putNode(n *Node) {
 }
 
 func (m *Machine) putGroup(g *Group) {
+	m.hasHomes = m.hasHomes || g.Home != ""
 	old := m.enterGroup(g)
 	m.ring.group(g.ID)
 	m.dropForgotten(old)

@@ -83,7 +83,7 @@ func drawCommand(t *rapid.T) Command {
 func TestPropertyEqualMachines(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := New(), New()
-		parts := make(map[fielder][]byte)
+		parts := make(map[any][]byte)
 		for index := range uint64(rapid.IntRange(1, 60).Draw(t, "commands")) {
 			command := drawCommand(t)
 			encoded, err := Encode(command)
@@ -113,10 +113,11 @@ func TestPropertyEqualMachines(t *testing.T) {
 }
 
 // checkParts fails if a part of a record, which other groups may share, has changed since it was first seen.
-func checkParts(t *rapid.T, m *Machine, seen map[fielder][]byte) {
+func checkParts(t *rapid.T, m *Machine, seen map[any][]byte) {
 	for _, g := range m.AllGroups() {
-		for _, part := range [...]fielder{g.Spec, g.Membership, g.Rare} {
-			now, err := pack(part.fields)
+		rare := func(c *coder) { g.Rare.fields(c, new(string)) }
+		for part, fields := range map[any]func(*coder){g.Spec: g.Spec.fields, g.Membership: g.Membership.fields, g.Rare: rare} {
+			now, err := pack(fields)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -86,6 +86,10 @@ type Spec struct {
 	Labels      Labels // that the nodes of its members need
 	Config      string // opaque bytes; what UpdateGroup changes
 	FirstConfig string // the Config that it was added with; members begin with it
+
+	// Home is the zone in which the group should be led because its callers are there, empty if there is none. Labels come first. A group that
+	// nobody has used has none.
+	Home string `msgpack:",omitempty"`
 }
 
 // Membership says which members a group has and should have.

@@ -41,8 +41,8 @@ func TestACreationInFlightTakesNoNameOfARestore(t *testing.T) {
 		f.must(&SetSettings{Settings: map[string]string{r.Key(): r.Value()}})
 		for _, c := range []Command{
 			&AddGroup{Name: "acme/added", Type: "kv", Replicas: 1, Members: nodes, Preferred: node},
-			&BeginGroups{Groups: []Begin{{"acme/called", nodes, node}}, Type: "kv", Replicas: 1},
-			&BeginGroups{Groups: []Begin{{"acme/unused", nodes, node}}},
+			&BeginGroups{Groups: []Begin{{"acme/called", nodes, node, ""}}, Type: "kv", Replicas: 1},
+			&BeginGroups{Groups: []Begin{{"acme/unused", nodes, node, ""}}},
 		} {
 			if _, err := f.apply(c); errors.Is(err, ErrRefused) != enforced {
 				t.Errorf("enforced: %v; %+v: %v", enforced, c, err)

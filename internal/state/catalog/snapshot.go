@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	snapshotVersion = 16
+	snapshotVersion = 17
+	// versionWithoutHomes is the format of release 5. It is written until a group has had a home, see SetHomes.
+	versionWithoutHomes = 16
 	// versionWithoutHistory is the format of release 4. It is written until a type keeps history, see SetHistory.
 	versionWithoutHistory = 15
 	// versionWithoutLives is the format of release 3. It is written until a group has lingered or a node was drained, see SetLife and SetDrain.
@@ -59,8 +61,10 @@ func (m *Machine) image() *image {
 		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings), drains: slices.Clone(m.drains)}
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	img.histories, img.rewind = m.sortedHistories(), m.rewind
-	if img.version = versionWithoutBuilds; len(m.histories) > 0 || m.rewind.Number != 0 {
+	if img.version = versionWithoutBuilds; m.hasHomes {
 		img.version = snapshotVersion
+	} else if len(m.histories) > 0 || m.rewind.Number != 0 {
+		img.version = versionWithoutHomes
 	} else if m.hasLives {
 		img.version = versionWithoutHistory
 	} else if hasBuilds(img.nodes) {
@@ -165,6 +169,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.tables = next.tables
 	m.builds.Store(next.builds.Load())
 	m.published.Store(next.published.Load())
+	m.follow.Store(next.follow.Load())
 	m.ring.reset(m.index)
 	m.announce()
 	return nil
@@ -193,6 +198,7 @@ func readImage(r io.Reader) (*image, error) {
 func (m *Machine) take(img *image) {
 	m.clear()
 	m.shared, m.hasLives = img.shared, img.version > versionWithoutLives
+	m.hasHomes = img.version > versionWithoutHomes
 	m.index, m.seen, m.time, m.nextGroup, m.nextMember, m.origin = img.index, img.index, img.time, img.nextGroup, img.nextMember, img.origin
 	for _, n := range img.nodes {
 		m.nodes[n.ID] = n
@@ -224,6 +230,7 @@ func (m *Machine) take(img *image) {
 	for _, s := range img.settings {
 		m.settings[s.key] = s.value
 	}
+	m.publishFollowRules()
 }
 
 // check verifies the invariants on which the machine relies.

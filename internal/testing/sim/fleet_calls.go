@@ -22,7 +22,8 @@ func (f *fleetRun) call() {
 		f.after(100*time.Millisecond, f.later)
 		return
 	}
-	f.callOnce(m, pick(f.random, f.busyNames()...), f.later)
+	n := pick(f.random, f.busyNames()...)
+	f.callOnce(f.nearCallers(n, m), n, f.later)
 }
 
 func (f *fleetRun) callOnce(m *machine, n *name, then func()) {

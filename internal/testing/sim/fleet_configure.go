@@ -149,6 +149,7 @@ func (f *fleetRun) change(s groupSetting, do func(context.Context, *fleet.Node) 
 
 // settingsOfGroup checks that an operator asked for what a group should have. was is nil for a new group.
 func (l *catalogModel) settingsOfGroup(was, g *catalog.Group) {
+	l.homeDecided(was, g)
 	members, labels := membersSetting(g.Name, g.Replicas), labelsSetting(g.Name, g.Labels)
 	for _, s := range []groupSetting{members, labels} {
 		switch {

@@ -217,6 +217,8 @@ func (f *fleetRun) groupProblem(g *catalog.Group) string {
 		return fmt.Sprintf("its target of epoch %d is not reached, epoch %d is: target %v, configured %v", g.Epoch, g.Settled, g.Target, g.Configured())
 	case len(g.Configured()) != want || len(g.Target) != want:
 		return fmt.Sprintf("it has %d members and %d targets, %d are wanted", len(g.Configured()), len(g.Target), want)
+	case f.awayFromHome(g):
+		return fmt.Sprintf("its home is %s, and node %d should lead it", g.Home, g.Preferred)
 	case g.Phase != catalog.Serving && g.Phase != catalog.Archived:
 		return "its removal or first state is neither done nor canceled"
 	case r.leader() == nil:

@@ -110,6 +110,9 @@ func (f *fleetRun) start() {
 	if p.Faults&Erase != 0 {
 		f.watchErases()
 	}
+	if p.follows {
+		f.followCallers()
+	}
 	if p.oneMove {
 		f.allowOneMove()
 	}

@@ -67,6 +67,7 @@ type Plan struct {
 	caseErases              bool          // the case of a model asks for erases, and checks them itself
 	slowDisks               bool          // see fleetRun.slowDisks; no seed draws it
 	tcp                     bool          // connections hang and close as real ones do, see breakLink; no seed draws it
+	follows                 bool          // leaders follow their callers, and each group is called from one zone
 	oneMove                 bool          // an operator allows one move at a time from the beginning
 	operates                bool          // it ends with fleetRun.operate, whatever its seed
 	rivals                  bool          // two operators recover each lost catalog, not only some
@@ -197,6 +198,7 @@ func (p *Plan) drawFleet(r *rand.Rand) {
 		p.pace, p.rooms = min(p.pace, 3*time.Second), false
 		p.bank = p.Seed%48 == 28
 	}
+	p.follows = followsCallers(p.Seed)
 	p.functions = p.bank && p.Seed%12 == 9
 	p.rowsOnDisk, p.copyRate = p.bank && p.Seed%5 != 0, 5000 // so that faults meet copies
 	if p.recovers {

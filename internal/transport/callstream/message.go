@@ -180,6 +180,9 @@ func (a *Answer) fields(c *coder) {
 	if a.Beat != nil && c.more() {
 		c.flag(&a.Beat.KeySlots)
 	}
+	if a.Beat != nil && c.more() {
+		c.text(&a.Beat.Zone)
+	}
 }
 
 // EndsWatch reports whether no answer to a Watch follows this one.
@@ -192,6 +195,8 @@ type Beat struct {
 	Ready bool          // see fleet.Node.Ready
 	// KeySlots says that the fleet has feature.KeySlots. Release 5 does not send it.
 	KeySlots bool
+	// Zone is empty until the node is activated. Release 5 does not send it.
+	Zone string
 }
 
 // CommandID returns the id of a SessionCommand.

@@ -102,6 +102,9 @@ func (n *Node) Questions() api.Answers {
 	})
 	answer(n, a, "Moves", api.Moves, func(about api.About) ([]view.Move, error) { return atMost(n.Balancing.Moves, about.Limit), nil })
 	answer(n, a, "Skew", api.Skew, func(api.About) (view.Skew, error) { return n.Balancing.Skew, nil })
+	answer(n, a, "FollowRules", api.FollowRules, func(api.About) ([]view.FollowRule, error) {
+		return []view.FollowRule{{Prefix: "logs/", Mode: view.FollowOff}, {Type: "cart", Mode: view.FollowOn, Declared: true}}, nil
+	})
 	answer(n, a, "Limits", api.Limits, func(api.About) ([]view.BalanceLimit, error) { return slices.Clone(n.Balancing.Limits), nil })
 	answer(n, a, "CatalogRecovery", api.CatalogRecovery, func(api.About) (view.CatalogRecovery, error) { return n.Recovery, nil })
 	answer(n, a, "WhatIf", api.WhatIf, func(about api.About) (view.Outcome, error) {

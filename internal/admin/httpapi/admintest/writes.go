@@ -72,6 +72,9 @@ func (n *Node) Writes() []httpapi.Binding {
 		httpapi.Pause.Runs(func(ctx context.Context, _ string, b httpapi.PauseBody) error { return n.Pause(ctx, b.By, b.Reason) }),
 		httpapi.Resume.Runs(func(ctx context.Context, _ string, b httpapi.ResumeBody) error { return n.Resume(ctx, b.By) }),
 		httpapi.SetLimits.Runs(func(ctx context.Context, _ string, b httpapi.LimitsBody) error { return n.SetLimits(ctx, b.Values) }),
+		httpapi.SetFollowRule.Runs(func(ctx context.Context, _ string, r view.FollowRule) error {
+			return n.begin(ctx, "SetFollowRule", r.Type, r.Prefix, r.Mode)
+		}),
 		httpapi.RecoverCatalog.Runs(func(ctx context.Context, _ string, b httpapi.RecoverCatalogBody) error {
 			return n.RecoverCatalog(ctx, b.Confirm, b.IgnoreSilent)
 		}),
