@@ -61,7 +61,7 @@ func explained(t *testing.T, f *fleettest.Fleet, name string) view.Explanation {
 	return x
 }
 
-func TestHazard375_ObjectsAreLedWhereTheyWereCreated(t *testing.T) {
+func TestHazard380_ObjectsAreLedWhereTheyWereCreated(t *testing.T) {
 	inZones(t, func(t *testing.T, f *fleettest.Fleet) {
 		const roundTrip = 400 * time.Microsecond // of the network Memory
 		var took []time.Duration
@@ -86,7 +86,7 @@ func TestHazard375_ObjectsAreLedWhereTheyWereCreated(t *testing.T) {
 	})
 }
 
-func TestHazard375_ALeaderFollowsItsCallers(t *testing.T) {
+func TestHazard380_ALeaderFollowsItsCallers(t *testing.T) {
 	inZones(t, func(t *testing.T, f *fleettest.Fleet) {
 		for range 150 {
 			callFrom(t, f, 0, "near")
@@ -109,7 +109,7 @@ func TestHazard375_ALeaderFollowsItsCallers(t *testing.T) {
 	})
 }
 
-func TestHazard375_MixedCallsMoveFewLeaders(t *testing.T) {
+func TestHazard380_MixedCallsMoveFewLeaders(t *testing.T) {
 	inZones(t, func(t *testing.T, f *fleettest.Fleet) {
 		objects, random := tuning.Runs(20, 300), rand.New(rand.NewPCG(1, 2))
 		leaders, moves := make([]int, objects), 0

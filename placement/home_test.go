@@ -28,7 +28,7 @@ func ledAtHome(t *testing.T, in Input) map[ident.NodeID]int {
 }
 
 // The callers of all groups with a member on one node move to its zone.
-func TestHazard375_AZoneSharesItsLeaders(t *testing.T) {
+func TestHazard380_AZoneSharesItsLeaders(t *testing.T) {
 	in := planned(Input{Nodes: fleetOf(2, 2, 2), Groups: newGroups(300, 3)})
 	first := in.Nodes[0]
 	for i := range in.Groups {

@@ -58,7 +58,7 @@ func TestAHomeChangesOnLastingEvidence(t *testing.T) {
 }
 
 // For half an hour, 1,000 groups get calls from random zones at each of several rates.
-func TestHazard375_ChanceMovesAlmostNoHome(t *testing.T) {
+func TestHazard380_ChanceMovesAlmostNoHome(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, perRound := range []int{1, 10, 50} {
 		moved := 0
