@@ -465,3 +465,22 @@ func TestOnlyReadsOfRowsAreAUseOfAnIndexedObject(t *testing.T) {
 		r.owns("ann", "")
 	})
 }
+
+// A leader whose build lacks a lagging index cannot queue its keys, so the object must send all its rows later.
+func TestALaggingIndexGetsTheRowsThatACanaryHasWritten(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		full, lacking := newClubs(), newClubs()
+		full.byAge = group.GlobalIndex(full.members, "age", func(m clubMember) int { return m.Age })
+		r := startClubs(t, full, make([]fleet.Config, 3)...)
+		r.must(r.node.AddConsensusGroup(r.ctx, "a", 1, full))
+		r.has("a", 1, "ann")
+		r.catchesUp("a1:1")
+		canary := r.fleet.Leader("a")
+		r.via = r.fleet.Node((canary + 1) % 3)
+		r.fleet.Deploy(canary, lacking)
+		r.has("a", 2, "bob")
+		r.fleet.Deploy(canary, full)
+		r.catchesUp("a1:1 a2:2")
+	})
+}

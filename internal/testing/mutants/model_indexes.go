@@ -21,6 +21,12 @@ func foundInIndexes(name, file, old, new, themes string) Mutant {
 	return Mutant{Name: "global-index-" + name, Hazard: 360, File: file, Old: old, New: new, Level: ByModel, Scope: search, CaughtBy: search}
 }
 
+// naming gives a bug that few seeds find a test of its own.
+func (m Mutant) naming(test string) Mutant {
+	m.CaughtBy = test
+	return m
+}
+
 // indexMutants are bugs of global indexes.
 var indexMutants = []Mutant{
 	foundInIndexes("proof-ignores-stamps", indexCalls,
@@ -50,7 +56,8 @@ var indexMutants = []Mutant{
 	foundInIndexes("lacking-build-writes", indexChanges,
 		"if d == nil && x.Unique && !c.Rewinds {", "if d == nil && x.Unique && false {", "deploys"),
 	foundInIndexes("lacking-build-leaves-rows-out", indexChanges,
-		"} else if d == nil {\n\t\ts.startOver(x)\n", "} else if d == nil {\n", "deploys"),
+		"} else if d == nil {\n\t\ts.startOver(x)\n", "} else if d == nil {\n", "deploys").
+		naming("./fleet -run ^TestALaggingIndexGetsTheRowsThatACanaryHasWritten$"),
 	foundInIndexes("rollback-drops-a-unique-index", "internal/cluster/indexes/declare.go",
 		"return len(p.specs) > 0 || !x.Unique || !x.Enforced", "return true", "deploys"),
 	foundInIndexes("is-ready-with-duplicates", indexLayouts,
