@@ -155,6 +155,9 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 		if !p.silent && p.last.about(t.here)&silent == 0 {
 			p.mutualAt = now
 		}
+		if p.silent && len(relays[node]) == 0 && now-p.badSince > int64(waryAfter) {
+			p.wary = 0 // the peer is down. If another node hears it first when it returns, that is no second break
+		}
 		p.pass(elapsed, bad && len(relays[node]) > 0)
 		v.links[i] = Link{Node: node, RoundTrip: p.trips.median(), Silent: p.silent, Unheard: !p.silent && p.last.about(t.here)&silent != 0,
 			Lossy: now-p.mutualAt < int64(maxLossyGap) && (p.trips.lossy || p.last.about(t.here)&lossy != 0), Avoided: p.avoided}

@@ -127,6 +127,22 @@ func TestASecondShortBreakIsAvoidedAtOnce(t *testing.T) {
 	}
 }
 
+func TestTheReturnOfANodeIsNoSecondBreak(t *testing.T) {
+	n := newNetwork()
+	n.run(3*time.Second, without(1, 3))
+	n.run(3*time.Second, whole)
+	n.run(5*time.Second, func(from, to ident.NodeID) time.Duration {
+		if from == 3 || to == 3 {
+			return 0
+		}
+		return whole(from, to)
+	})
+	was := n.link(1, 3).Avoided
+	if n.run(time.Second, without(1, 3)); was || n.link(1, 3).Avoided {
+		t.Errorf("avoided while it was down: %t; then %+v", was, n.link(1, 3))
+	}
+}
+
 func TestNobodyVouchesForANodeThatIsDown(t *testing.T) {
 	n := newNetwork()
 	n.run(2*time.Second, func(from, to ident.NodeID) time.Duration {

@@ -65,6 +65,8 @@ const (
 	// Each break makes direct calls hang for seconds, however short it is. So once the breaks add up to waryAfter, calls stay on their relay for waryFor.
 	// If the link works for waryAfter and then breaks again within that time, it is avoided at once.
 	waryAfter, waryFor = time.Second, 20 * time.Second
+	// When a node dies, a relay may vouch for it for maxDoubt longer. That must not count as the second break.
+	maxDoubt = 400 * time.Millisecond
 	// The time for which a link must be whole doubles if it is avoided again within relapseWithin.
 	firstHealTime, maxHealTime = 30 * time.Second, 8 * time.Minute
 	relapseWithin              = 10 * time.Minute
@@ -74,6 +76,7 @@ const (
 type damper struct {
 	avoided   bool
 	brokenFor time.Duration // lately, while it is not avoided
+	doubt     time.Duration // for how long the present break has not counted, see maxDoubt
 	wary      time.Duration // for how much longer calls are relayed, although it is not avoided
 	healTime  time.Duration // 0 until it has been avoided
 	since     time.Duration // its last break while it was avoided
@@ -87,7 +90,9 @@ func (d *damper) pass(elapsed time.Duration, broken bool) {
 	case d.avoided:
 		d.avoided = d.since < d.healTime
 	case !broken:
-		d.brokenFor = max(d.brokenFor-elapsed/fadeRatio, 0)
+		d.brokenFor, d.doubt = max(d.brokenFor-elapsed/fadeRatio, 0), 0
+	case d.wary > 0 && d.doubt < maxDoubt:
+		d.doubt += elapsed
 	case d.brokenFor+elapsed < avoidAfter && (d.wary == 0 || d.wary > waryFor-waryAfter):
 		if d.brokenFor += elapsed; d.brokenFor >= waryAfter {
 			d.wary = waryFor
