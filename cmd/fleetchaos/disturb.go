@@ -63,6 +63,9 @@ func (c clock) Now() time.Time {
 	return t
 }
 
+// UsesRuntime gives the node the contexts of the standard library, see scheduler.Shifted.
+func (clock) UsesRuntime() {}
+
 // disk is a file system whose syncs take time. The volumes of the nodes are in memory, where a sync takes none.
 type disk struct {
 	vfs.FS

@@ -28,6 +28,10 @@ func onRuntime(x Exec) bool {
 	if s, ok := x.(*Scope); ok {
 		x = s.Exec
 	}
-	_, shifted := x.(*Shifted)
-	return shifted || x == System
+	_, says := x.(interface{ UsesRuntime() })
+	return says || x == System
 }
+
+// UsesRuntime marks an Exec that differs from System only in its clocks. Any other gets the contexts of the simulator, which wake nobody when their
+// parents end.
+func (s *Shifted) UsesRuntime() {}
