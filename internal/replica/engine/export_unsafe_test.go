@@ -113,7 +113,7 @@ func TestExportUnsafeHasWhatIsDurable(t *testing.T) {
 	close(open)
 	f.eventually("the second entry is on the disk", func() bool {
 		late, m := 0, f.h.member(g1)
-		m.loop.callWait(func() { late = len(m.unreported) })
+		m.loop.callWait(func() { late = len(m.unreportedWrites()) })
 		return late > 0
 	})
 	if durable := f.status().Durable; durable != 2 {

@@ -57,10 +57,10 @@ type member struct {
 	stamper    liveness.Stamper
 	upkeep     upkeep
 	election   election
-	fenced     uint64   // see Info.Fenced
-	unreported []uint64 // writes that became durable while the member was fenced
-	unsaved    string   // see Info.Unsaved
-	succession succession
+	fenced     uint64      // see Info.Fenced
+	unreported *[]uint64   // writes that became durable while the member was fenced; nil if there are none
+	unsaved    string      // see Info.Unsaved
+	succession *succession // nil unless it has failed
 
 	// inline is where the core is, and where the slices of a group with one call at a time begin. Among many groups, each allocation of its own that
 	// a call reaches is a cache miss. A whole member fits into a page.
@@ -80,7 +80,7 @@ type member struct {
 // would acknowledge the write.
 func (m *member) persisted(ticket uint64) {
 	if m.fenced != 0 {
-		m.unreported = append(m.unreported, ticket)
+		m.unreported = new(append(m.unreportedWrites(), ticket))
 		return
 	}
 	m.core.Persisted(ticket)
@@ -93,6 +93,13 @@ func (m *member) persisted(ticket uint64) {
 		m.core.Campaign()
 	}
 	m.loop.touch(m)
+}
+
+func (m *member) unreportedWrites() []uint64 {
+	if m.unreported == nil {
+		return nil
+	}
+	return *m.unreported
 }
 
 // appliedTo reacts to progress of the apply worker.
@@ -164,7 +171,7 @@ func (m *member) fail(reason error) {
 	m.setFailed(reason)
 	// If the disk of this node has failed, the others notice that the node is silent. Very many groups would elect at once if each were woken.
 	if m.role == consensus.Leader && !m.host.failed.Load() {
-		m.succession.led, m.succession.others = m.term, m.core.Configuration().All()
+		m.expectSuccessor(m.term, m.core.Configuration().All())
 		m.succession.awaitSuccessor(m, firstWakePause)
 	}
 	m.failWaiting(m.failed)

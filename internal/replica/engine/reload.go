@@ -169,7 +169,7 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 	}
 	if err != nil && (info.Role == consensus.Leader || info.Leader == 0) {
 		config := m.disk.SavedConfig()
-		m.succession.led, m.succession.others = info.Term, config.All()
+		m.expectSuccessor(info.Term, config.All())
 	}
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) { // too many open files: that passes
 		m.succession.wakeOthers(m)
@@ -218,6 +218,16 @@ type succession struct {
 	others []consensus.Member // who is to elect another leader since then, see wakeOthers
 }
 
+func (m *member) expectSuccessor(led uint64, others []consensus.Member) {
+	if m.succession == nil {
+		m.succession = new(succession)
+	}
+	*m.succession = succession{led, others}
+}
+
+// isAwaited reports whether the others have yet to elect a successor. s may be nil.
+func (s *succession) isAwaited() bool { return s != nil && len(s.others) > 0 }
+
 // A member that has failed wakes the others until they have another leader. The pause between two times doubles from firstWakePause to
 // longestWakePause: perhaps all have failed, for example because the machine panics.
 const (
@@ -228,12 +238,14 @@ const (
 // wakeOthers wakes the other members of a group that this one may have led when it failed, so that they elect another leader. If they sleep,
 // they do not notice the failure, since its node is alive.
 func (s *succession) wakeOthers(m *member) {
-	m.host.tellAll(&m.spec, s.others, consensus.Message{Kind: consensus.MsgWakeUp, Term: s.led})
+	if s.isAwaited() {
+		m.host.tellAll(&m.spec, s.others, consensus.Message{Kind: consensus.MsgWakeUp, Term: s.led})
+	}
 }
 
 // awaitSuccessor wakes the others now and after each pause until hearSuccessor ends it: the messages can be lost. It runs on the event loop.
 func (s *succession) awaitSuccessor(m *member, pause time.Duration) {
-	if len(s.others) == 0 || m.pace() == liveness.Destroyed {
+	if !s.isAwaited() || m.pace() == liveness.Destroyed {
 		return
 	}
 	s.wakeOthers(m)
@@ -244,7 +256,7 @@ func (s *succession) awaitSuccessor(m *member, pause time.Duration) {
 
 // hearSuccessor looks for another leader in a message to a member that has failed.
 func (s *succession) hearSuccessor(body []byte) {
-	if len(s.others) == 0 {
+	if !s.isAwaited() {
 		return
 	}
 	msg, err := consensus.DecodeMessage(body)

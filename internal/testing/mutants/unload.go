@@ -69,7 +69,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "nobody-hears-of-a-leader-that-cannot-be-loaded", Hazard: 71, File: "internal/replica/engine/reload.go",
-		Old: "m.succession.led, m.succession.others = info.Term, config.All()", New: "_ = config",
+		Old: "m.expectSuccessor(info.Term, config.All())", New: "_ = config",
 		Level: ByTest, Why: "a simulated member fails only with its disk, and its node is then restarted",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard71_",
 	},
