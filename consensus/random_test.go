@@ -82,7 +82,7 @@ func (c *cluster) run(steps int) {
 	if c.rand.Intn(2) == 0 {
 		cfg.LeaseNanos = 8 * testTick
 	}
-	cfg.ThriftyReads = s.persist%2 == 0 // in half of the runs, without a draw that would change them
+	cfg.ThriftyReads = s.persist%2 == 0                                                           // in half of the runs, without a draw that would change them
 	cfg.Gone = func(node uint64) bool { return node != 0 && !c.runs(c.nodes[MemberID(node/10)]) } // 0 is the node of a member that leaves
 	size := 1 + c.rand.Intn(5)
 	var ids []MemberID
