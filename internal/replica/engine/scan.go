@@ -79,10 +79,13 @@ func (e *applyEvents) PolicyChanged() {
 	m := (*member)(e)
 	m.whileRunning(func() {
 		if at := m.stay.loadedAt; at != 0 && secondOf(m.loop.now())-at <= 2 {
-			m.leaveWhenIdle(sleepAgainTicks, indexingTicks)
+			m.host.exec.AfterFunc(settleTime, func() { m.leaveWhenIdle(sleepAgainTicks, indexingTicks) })
 		}
 	})
 }
+
+// settleTime is how long such a member stays at least. If it left at once, the last messages of its group would load it again, and it would then stay.
+const settleTime = time.Second
 
 func secondOf(monotonic int64) uint32 { return uint32(monotonic/int64(time.Second)) + 1 }
 
