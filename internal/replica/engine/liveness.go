@@ -67,6 +67,9 @@ func (h *Health) Connected(node ident.NodeID, boot uint64) { h.Heartbeat(node, b
 
 // SendHeartbeats sends a heartbeat to all peers, and notices which sleeping groups have lost their leaders.
 func (h *Host) SendHeartbeats() {
+	if err := h.wal.Err(); err != nil {
+		h.diskFailed(err) // an idle node would otherwise count as healthy until its next write
+	}
 	wall, now := h.exec.Now().UnixNano(), h.exec.Monotonic() // together: a pause between them would shift the groups' time
 	round := h.Health.peers.Check(now, &h.Clock.agreed)
 	h.Health.checkLinks(now, &round)

@@ -1,11 +1,14 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/storage/store"
+	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -79,5 +82,31 @@ func TestFailedStoreEndsItsNode(t *testing.T) {
 	c.eventually("another node leads", func() bool { return c.leader(g1) != 3 })
 	if info, _ := c.host(3).Directory.Info(g1); info.Failed == nil {
 		t.Fatal("the member goes on")
+	}
+}
+
+// A log can fail in the background, while it prepares a segment. The node must not wait for its next write to notice that.
+func TestAnIdleNodeNoticesThatItsLogHasFailed(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 0, sumType)
+	n := &testNode{c: c, id: 1, fs: crashfs.New(), store: store.OpenMemory("1")}
+	started := make(chan struct{})
+	var segments atomic.Int64
+	n.fs.SetFault(func(op crashfs.Op) error {
+		if op.Kind != "create" || segments.Add(1) == 1 {
+			return nil
+		}
+		<-started
+		return syscall.EIO
+	})
+	c.nodes[1] = n
+	c.start(1)
+	close(started)
+	c.eventually("the node stops", n.host.Health.failed.Load)
+	delete(c.nodes, 1)
+	n.host.Close()
+	close(n.inbox)
+	if err := n.log.Close(); !errors.Is(err, syscall.EIO) {
+		t.Errorf("the log closes with %v", err)
 	}
 }

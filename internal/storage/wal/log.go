@@ -391,7 +391,7 @@ func (l *Log) Close() error {
 		<-l.keeperDone
 	}
 	l.closeFiles()
-	return l.failure()
+	return l.Err()
 }
 
 // closeFiles releases all segments. The last reader of a segment closes its file.
@@ -409,7 +409,8 @@ func (l *Log) closeFiles() {
 	}
 }
 
-func (l *Log) failure() error {
+// Err returns why the log has failed, or nil. A log can fail while nobody writes to it, for example when it prepares a segment.
+func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.failed

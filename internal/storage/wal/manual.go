@@ -87,7 +87,7 @@ func (l *Log) Turn() (did bool, err error) {
 		l.keepStep()
 		did = true
 	}
-	return did, l.failure()
+	return did, l.Err()
 }
 
 // Due returns the time of Manual.Monotonic at which Turn has something to do if nothing

@@ -235,7 +235,7 @@ func (c *crashable) life(t *rapid.T, batches int, powerAt int64) {
 		c.barrier(l, dark) // otherwise the power fails while batches wait
 	}
 	if ops.Load() <= powerAt && c.acked.Load() == int64(len(c.states)-1) {
-		if d := now.differs(l); d != "" && l.failure() == nil {
+		if d := now.differs(l); d != "" && l.Err() == nil {
 			t.Fatalf("while running: %s", d)
 		}
 	}

@@ -127,7 +127,7 @@ type layout struct {
 // round never spans two segments, so a frame in a segment proves that the segment before it
 // was synced completely.
 func (l *Log) writeRound(work []*Batch) (n int, err error) {
-	if err := l.failure(); err != nil {
+	if err := l.Err(); err != nil {
 		return 0, err
 	}
 	if l.gaveUp {

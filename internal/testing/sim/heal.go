@@ -118,7 +118,7 @@ func (w *world) allUp() bool {
 		if n.away {
 			continue
 		}
-		if !n.up || n.inTurn || n.pausedUntil+int64(tick) > w.now {
+		if !n.up || n.inTurn || n.pausedUntil+int64(tick) > w.now || n.log.Err() != nil {
 			return false
 		}
 		for _, g := range w.groups {
@@ -227,6 +227,10 @@ func (g *groupModel) memberOn(n *node) ident.MemberID {
 // applied everything.
 func (g *groupModel) misplaced() string {
 	for _, n := range g.w.nodes {
+		if n.host == nil {
+			g.w.unhealed("node %d has stopped after the faults have ended", n.id)
+			return "a node is down"
+		}
 		want := g.memberOn(n)
 		for m := range n.disk.durable {
 			if m.Group == uint64(g.id) && m.ID != uint64(want) {

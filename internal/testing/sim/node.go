@@ -353,7 +353,10 @@ func (n *node) leave() {
 }
 
 // broken is called by the engine when the log has failed. The process must end.
-func (n *node) broken(error) { n.disk.dying = true }
+func (n *node) broken(err error) {
+	n.w.logf("the log of node %d has failed: %v", n.id, err)
+	n.disk.dying = true
+}
 
 // cannotStart handles a node that refuses to start.
 func (n *node) cannotStart(err error) {

@@ -22,6 +22,7 @@ var (
 	rowMoved        = driver.Allowance{Reason: "a page lacks a row that has changed its key meanwhile, or is read beside a rewind, a restore or a removal", Burst: 270, PerMille: 180}
 	operatorRefused = driver.Allowance{Reason: "a rewind or a restore fails for another reason than a duplicate", Burst: 6, PerMille: 2}
 	interrupted     = driver.Allowance{Reason: "a fault makes a rewind fail before it changes anything", Burst: 9, PerMille: 8}
+	finishedAgain   = driver.Allowance{Reason: "a restored fleet makes a change of a transaction that its backup has caught in flight", Burst: 24, PerMille: 2}
 )
 
 // calmAfter is how long a fault may make calls fail.
@@ -66,15 +67,19 @@ func (r *runner) keepsPromises(from, to int64, before, after *world) bool {
 
 // committed returns the version that each change has made, if any.
 func (r *runner) committed() map[*change]*version {
-	made := make(map[*change]*version)
+	made, again := make(map[*change]*version), make(map[*change]*version)
 	for _, v := range r.versions[1:] {
-		if v.seen == 0 || v.rerun {
+		if v.seen == 0 {
 			continue
 		}
-		if made[v.change] != nil {
+		inFleet := made
+		if v.rerun {
+			inFleet = again // a change may run once in the former fleet, and once in the restored one
+		}
+		if inFleet[v.change] != nil {
 			r.fail("a command is applied twice", "%v", v.change)
 		}
-		made[v.change] = v
+		inFleet[v.change] = v
 	}
 	return made
 }

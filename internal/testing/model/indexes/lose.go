@@ -277,7 +277,7 @@ func (r *runner) restoreFleet() {
 	r.survey()
 	for _, v := range r.versions[1:] {
 		if c := v.change.call; v.seen > began && c != nil && c.kind() != "command" {
-			v.rerun = true
+			v.rerun = r.Allow(finishedAgain)
 		}
 	}
 	r.reset(began, newFleet, r.present, allObjects...)
