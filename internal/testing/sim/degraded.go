@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 )
 
 // runDegraded ends all faults but one: as many nodes stay down as every group can spare,
@@ -36,11 +37,15 @@ func (w *world) runDegraded() {
 		w.unhealed("a majority is up and finds no leader within five election timeouts: %s", w.describeGroups())
 		return
 	}
+	if !w.trustLinks() && !w.runUntil(w.now+int64(linksRecoverWithin), w.trustLinks) {
+		w.unhealed("a link still counts as broken %v after the faults have ended", linksRecoverWithin)
+		return
+	}
 	rest := int64(4 * w.plan.longestTimeout())
 	w.runUntil(w.now+rest, never)
 	leads := make(map[*groupModel]leadership)
 	for _, g := range w.groups {
-		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() && !w.stepsBack(n) && !w.leavesLink(n) {
+		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() && !w.stepsBack(n) {
 			info, _ := n.host.Directory.Info(g.id)
 			leads[g] = leadership{n, info.Member, n.boot, info.Term}
 		}
@@ -60,13 +65,14 @@ func (w *world) runDegraded() {
 	}
 }
 
-// leavesLink reports whether a node still avoids a link that a fault has broken. It hands its groups over as soon as a voter is back that reaches all others.
-func (w *world) leavesLink(n *node) bool {
-	avoids := w.plan.Faults&(Partition|OneWay|Drop|Delay|Lease) != 0 && n.host.Health.Links().AvoidsAny(n.id)
-	if avoids {
-		w.result.Counts["leaders excused for an avoided link"]++
-	}
-	return avoids
+// linksRecoverWithin is a little longer than a node avoids a link that works again.
+const linksRecoverWithin = 9 * time.Minute
+
+// trustLinks reports whether the nodes have stopped blaming their links for the faults. Until then, a leader rightly hands over to a node that comes back.
+func (w *world) trustLinks() bool {
+	return !slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return n.host != nil && slices.ContainsFunc(n.host.Health.Links().All(), func(l links.Link) bool { return l.Lossy || l.Avoided })
+	})
 }
 
 // sleepsWithoutLeader reports whether a sleeping member has forgotten its leader, whose node was silent for a while. Nothing tells it better before
