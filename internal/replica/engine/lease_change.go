@@ -35,7 +35,7 @@ func CheckChange(name string, now, next group.Config, upgraded bool) error {
 func (m *member) adoptTiming() error {
 	h, config := m.host, *m.applier.Config()
 	cc := h.coreConfig(m.spec.Member, config)
-	if !feature.LeaseChanges.In(m.applier.Rules()) {
+	if !feature.LeaseChanges.In(m.applier.Rules()) && m.disk.ChangedLease() == nil {
 		return m.core.SetTiming(cc)
 	}
 	if m.leaseChange.saving {

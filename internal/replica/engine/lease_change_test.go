@@ -8,6 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
+	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
 
 func (c *cluster) configure(config group.Config) {
@@ -78,5 +80,32 @@ func TestALeaseStaysAsItIsBesideRelease5(t *testing.T) {
 		if err := CheckChange("g", c.now.WithDefaults(), c.next.WithDefaults(), false); errors.Is(err, group.ErrInvalidArgument) != c.refused {
 			t.Errorf("from %+v to %+v: %v", c.now, c.next, err)
 		}
+	}
+}
+
+// unreadableRecords is a store in which no record can be read before it is written again.
+type unreadableRecords struct{ store.Store }
+
+func (unreadableRecords) Member(store.Key) ([]byte, error) { return nil, store.ErrCorrupt }
+
+func TestHazard370_AMemberWithADamagedRecordOutlastsAnyPromise(t *testing.T) {
+	longer := group.Config{ElectionTimeout: durable.LongestLease.Election + 1}
+	if longer.Validate() == nil {
+		t.Fatal("a configuration can promise more than the longest lease")
+	}
+	h := newByHand(t)
+	h.kept = unreadableRecords{store.OpenMemory("n")}
+	h.fs = crashfs.New()
+	h.boot()
+	if err := errors.Join(h.Lifecycle.Start(oneOfThree, nil), h.failure()); err != nil {
+		t.Fatal(err)
+	}
+	if !h.Core(g1).UsesLeases() || h.Core(g1).TicksToElection() < int(time.Minute/h.tick) {
+		t.Fatalf("it would campaign after %d ticks", h.Core(g1).TicksToElection())
+	}
+	h.time.now += time.Minute
+	h.member(g1).adoptSettings()
+	if h.settle(); h.Core(g1).UsesLeases() || *h.member(g1).disk.ChangedLease() != (durable.Lease{}) {
+		t.Error("it keeps the longest lease after a minute")
 	}
 }

@@ -95,6 +95,9 @@ func (h *Lifecycle) Start(spec Spec, seed *Seed) error {
 		r.Differs = &setBackMark
 	}
 	_, err := h.store.Member(r.Key())
+	if errors.Is(err, store.ErrCorrupt) && !spec.Group.IsCatalog() {
+		r.Lease = &durable.LongestLease
+	}
 	if err := h.disk.Save(&r); err != nil {
 		return err
 	}

@@ -23,6 +23,11 @@ var leaseMutants = []Mutant{
 		Why: "the engine forgets a leader only if its node is silent or has restarted, and then its lease is over", CaughtBy: promisesAreKept,
 	},
 	{
+		Name: "damaged-record-forgets-its-lease", Hazard: 370, File: "internal/replica/engine/lifecycle.go", Level: ByTest,
+		Old: "r.Lease = &durable.LongestLease", New: "r.Lease = nil",
+		Why: "the record must be damaged, and its node must restart within an election timeout", CaughtBy: "./internal/replica/engine -run ^TestHazard370_AMemberWithADamaged",
+	},
+	{
 		Name: "lost-renewals-block-the-next-lease", Hazard: 296, File: "consensus/lease.go", Level: ByTest,
 		Old: "if nanos > 0 && !l.over {", New: "if nanos > 0 && !l.over && l.opened < len(l.rounds) {",
 		Why: "it only costs a round", CaughtBy: "./consensus -run ^TestHazard296_",

@@ -86,7 +86,7 @@ func (a *Applier) restore(small *durable.SmallSnapshot) (err error) {
 	a.beginCommands()
 	a.Snapshots.measure.calls = 0
 	a.Snapshots.measureState()
-	if found && !loading {
+	if (found || a.disk.ChangedLease() != nil) && !loading {
 		a.events.SettingsChanged()
 	}
 	return nil

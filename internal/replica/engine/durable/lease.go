@@ -13,6 +13,9 @@ type Lease struct {
 	Drift     time.Duration `msgpack:"d,omitempty"`
 }
 
+// LongestLease promises as much as any valid configuration. It replaces the lease of a damaged record, until the member has outlasted what it may have promised.
+var LongestLease = LeaseOf(group.Config{ElectionTimeout: time.Minute, LeaseDrift: time.Second})
+
 // LeaseOf returns the lease of a configuration.
 func LeaseOf(c group.Config) Lease {
 	if c.LeaseDrift == 0 {
