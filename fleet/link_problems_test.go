@@ -93,6 +93,56 @@ func TestHazard375_EveryNodeNamesABrokenLinkAndNothingElse(t *testing.T) {
 	})
 }
 
+func TestOperatorsCommandsCrossABrokenLink(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, network *memnet.Network) {
+		nodes := startFleet(t, 3, 3)
+		if err := nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
+			t.Fatal(err)
+		}
+		mustAdd(t, nodes[0], "g", 1, 1)
+		cutBetween(network, []int{0}, []int{2})
+		time.Sleep(10 * time.Second)
+		mustAdd(t, nodes[0], "g", 1, 2)
+		if _, made := backUp(t, nodes[0], view.BackupOptions{}); !isFlawless(&made) {
+			t.Errorf("a backup at one end: %+v", made)
+		}
+		if err := nodes[0].TransferLeader(t.Context(), "g", nodes[2].Name()); err == nil || !strings.Contains(err.Error(), "broken link") {
+			t.Errorf("a transfer to the other end: %v", err)
+		}
+	})
+}
+
+func TestABrokenLinkDoesNotHideThatTheCatalogHasNoQuorum(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, network *memnet.Network) {
+		nodes := startFleet(t, 9, 3)
+		eventually(t, "five voters", func() bool { return len(currentStatus(t, nodes[0]).Catalog.Voters) == 5 })
+		s := currentStatus(t, nodes[0])
+		var voters, others []int
+		for i, n := range nodes {
+			switch {
+			case n.Name() == s.Catalog.Leader:
+				voters = slices.Insert(voters, 0, i)
+			case slices.Contains(s.Catalog.Voters, n.Name()):
+				voters = append(voters, i)
+			default:
+				others = append(others, i)
+			}
+		}
+		cutBetween(network, others[:1], others[1:2])
+		for i, lost := range voters[:3] {
+			cutBetween(network, []int{lost}, slices.Concat(voters[i+1:], others))
+		}
+		time.Sleep(10 * time.Second)
+		for _, i := range others {
+			if nodes[i].Ready() == nil {
+				t.Errorf("%s is ready", nodes[i].Name())
+			}
+		}
+	})
+}
+
 // Of four nodes, one does not vote in the catalog.
 func TestANodeThatIsCutOffSaysSoFirst(t *testing.T) {
 	t.Parallel()

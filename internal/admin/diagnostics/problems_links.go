@@ -76,20 +76,24 @@ func (in *Inspector) catalogLeader() ident.NodeID {
 	return info.Leader
 }
 
-// ReachesCatalog reports whether this node knows a leader of the catalog. It need not know one if a broken link may hide the leader, and it reaches
-// most nodes, since its calls then go through a third node.
+// ReachesCatalog reports whether this node knows a leader of the catalog. It need not know one if the leader may be a voter behind a broken link, and it
+// reaches most voters, since its calls then go through a third node.
 func (in *Inspector) ReachesCatalog() bool {
 	if in.catalogLeader() != 0 {
 		return true
 	}
-	all, reached, relayed := in.Health.Links().All(), 1, false
-	for _, l := range all {
-		if !l.Silent && !l.Unheard || l.Relay != 0 {
+	ctx, cancel := in.Exec.WithTimeout(in.Exec.Context(), time.Second)
+	defer cancel()
+	voters, _ := in.catalogVoters(ctx)
+	reached, hidden := 0, false
+	for _, id := range voters {
+		l, known := in.Health.Links().To(id)
+		if id == in.ID || known && (!l.Silent && !l.Unheard || l.Relay != 0) {
 			reached++
 		}
-		relayed = relayed || l.Relay != 0
+		hidden = hidden || l.IsBad() && l.Relay != 0
 	}
-	return relayed && 2*reached > len(all)+1 && in.catalogFailure() == ""
+	return hidden && 2*reached > len(voters) && in.catalogFailure() == ""
 }
 
 // withIsolation puts a warning before the problems if this node reaches no majority of the catalog's voters. It cannot tell whether they are down

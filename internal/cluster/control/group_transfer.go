@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -34,7 +35,12 @@ func (ctl *Balancing) serveTransfer(ctx context.Context, r transferRequest) erro
 		if ctl.Health.Slow(r.To) {
 			return fmt.Errorf("node %s is much slower than its peers, and would hand the leadership on (see fleetctl doctor): %w", catalog.NamesOf(c.Nodes()).Of(r.To), catalog.ErrRefused)
 		}
-		if g, ok := c.GroupByID(r.Group); ok && g.Preferred != r.To {
+		g, ok := c.GroupByID(r.Group)
+		if ok && ctl.wouldLeaveLink(g, r.To) {
+			return fmt.Errorf("node %s has a broken link to another member of group %q, and would hand the leadership on (see fleetctl doctor): %w",
+				catalog.NamesOf(c.Nodes()).Of(r.To), g.Name, catalog.ErrRefused)
+		}
+		if ok && g.Preferred != r.To {
 			if err := ctl.prefer(ctx, g, r.To); err != nil {
 				return err
 			}
@@ -47,6 +53,15 @@ func (ctl *Balancing) serveTransfer(ctx context.Context, r transferRequest) erro
 		ctl.Events.Add(view.Event{Kind: "leader_transferred", Node: catalog.NamesOf(c.Nodes()).Of(r.To), Group: info.Name, Detail: "by an operator, from node " + ctl.Name})
 	}
 	return nil
+}
+
+// wouldLeaveLink reports whether a node does not reach all members of a group, although another member does.
+func (ctl *Balancing) wouldLeaveLink(g *catalog.Group, node ident.NodeID) bool {
+	links, members := ctl.Health.Links(), g.TargetNodes()
+	reachesAll := func(from ident.NodeID) bool {
+		return !slices.ContainsFunc(members, func(to ident.NodeID) bool { return links.Avoids(from, to) })
+	}
+	return !reachesAll(node) && slices.ContainsFunc(members, reachesAll)
 }
 
 // mayPrefer refuses a node that lacks the labels that the leader's node should have, if another member is on one that has them. The
@@ -89,6 +104,10 @@ func (ctl *Balancing) prefer(ctx context.Context, g *catalog.Group, to ident.Nod
 	outcomes, err := set.Result(result)
 	if err == nil && outcomes[0].Err != nil { // the planner was faster: try again with its target
 		return fmt.Errorf("group %q: its target has just changed: %w", g.Name, applier.ErrTransferring)
+	}
+	if err == nil && g.Home != "" && !change.Cause.ByOperator { // only an operator's cause moves the home along
+		node, _ := ctl.Catalog.Load().Node(to)
+		_, err = ctl.Router.Propose(ctx, &catalog.SetHomes{Homes: []catalog.Home{{Group: g.ID, Was: g.Home, Zone: node.Zone}}})
 	}
 	return err
 }

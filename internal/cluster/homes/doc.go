@@ -6,5 +6,5 @@
 // judge weighs them (evidence.go), and proposes the new homes of a round together.
 //
 // Only homes are stored. A judge that is new or has restarted begins without evidence, which delays a change and never causes one. Groups
-// without calls cost nothing, and a fleet in which no group follows its callers (policy.go) runs no goroutine of this package.
+// without calls cost nothing, and a fleet in which no group has ever followed its callers (policy.go) runs no goroutine of this package.
 package homes

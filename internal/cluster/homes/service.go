@@ -2,6 +2,7 @@ package homes
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -26,6 +27,8 @@ const (
 	parallelReports = 32
 	// sweepRounds is after how many rounds a node looks for homes to remove, even if no rule has changed.
 	sweepRounds = 60
+	// If more than maxEvents homes change in a round, they share one event, so that they push no others out of the log.
+	maxEvents = 10
 )
 
 // A Service does the work of one node. Its exported fields are required. It starts by itself when it is needed, and ends with Exec.
@@ -136,8 +139,8 @@ func (all nodes) zone(id ident.NodeID) string {
 	return ""
 }
 
-// judge returns the node that decides the home of a group, 0 if there is none. It goes by the catalog alone: if nodes chose by whom they hear,
-// each judge would see the calls of only some zones.
+// judge returns the node that decides the home of a group, 0 if there is none. All nodes must choose the same one, so that it sees the calls
+// of all zones. That is why the choice depends only on the catalog, and not on which nodes are reachable.
 func (all nodes) judge(g *catalog.Group) ident.NodeID {
 	for _, id := range append([]ident.NodeID{g.Preferred}, g.TargetNodes()...) {
 		if n := all[id]; n != nil && n.State == placement.Active {
@@ -174,6 +177,10 @@ func (s *Service) report(ctx context.Context, c *catalog.Machine, all nodes, cal
 func (s *Service) decide(ctx context.Context, c *catalog.Machine, all nodes) {
 	homes := s.newHomes(c, all)
 	if !s.propose(ctx, c, homes) {
+		return
+	}
+	if len(homes) > maxEvents {
+		s.Events.Add(view.Event{Kind: "home_changed", Detail: fmt.Sprintf("%d groups follow their callers to other zones", len(homes))})
 		return
 	}
 	for _, h := range homes {

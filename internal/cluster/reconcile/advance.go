@@ -283,7 +283,7 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 		r.reportSettled(ctx, l)
 		if l.target.provisional {
 			retry(stepRetry)
-		} else if p := l.target.preferred; p != 0 && p != r.ID && r.mayLead(p) && !r.Health.Links().AvoidsAny(p) {
+		} else if p := l.target.preferred; p != 0 && p != r.ID && r.mayLead(p) && r.Health.ReachesAll(p, &l.status.Config) {
 			retry(preferredRetry)
 		} else if p != 0 && p != r.ID {
 			r.awaitPreferred(p)

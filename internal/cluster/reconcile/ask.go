@@ -100,8 +100,8 @@ func (r *Reconciler) sizes(ctx context.Context, c *catalog.Machine, groups []ide
 	var config group.Config
 	for _, id := range groups {
 		if g, ok := c.GroupByID(id); ok {
-			if g.FirstConfig != encoded {
-				encoded = g.FirstConfig
+			if g.Config != encoded {
+				encoded = g.Config
 				config, _ = rsm.DecodeConfig([]byte(encoded)) // no member of such a group starts
 			}
 			leases[id] = config.LeaseDrift > 0

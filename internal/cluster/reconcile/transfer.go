@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -151,7 +152,7 @@ func (r *Reconciler) TransferAll(within time.Duration) {
 	}
 }
 
-// awaitPreferred looks at the groups that prefer a node when it may lead again, for example because its disk is no longer full. If the node is not
+// awaitPreferred looks at the groups that prefer a node when it may lead again, for example because its disk is no longer full or a link works again. If the node is not
 // active, the catalog tells of its return.
 func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 	active := func() bool {
@@ -169,7 +170,12 @@ func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 		return
 	}
 	r.Exec.Background(func(ctx context.Context) {
-		due := func() bool { return r.mayLead(id) && !r.Health.Links().AvoidsAny(id) || r.drainWaitsFor(id) }
+		var avoided []ident.NodeID // the other ends of the links that it has avoided during the wait
+		due := func() bool {
+			now := r.Health.Links().AvoidedBy(id)
+			avoided = slices.Compact(slices.Sorted(slices.Values(append(avoided, now...))))
+			return r.mayLead(id) && (len(now) == 0 || len(now) < len(avoided)) || r.drainWaitsFor(id)
+		}
 		for r.Exec.Sleep(ctx, preferredRetry) && active() && !due() {
 		}
 		r.awaited.Delete(id)

@@ -44,12 +44,12 @@ func (w *Wire) route(to ident.NodeID, request []byte) (ident.NodeID, []byte) {
 	return to, request
 }
 
-// isRelayable is false for a request whose receiver must know its sender, or that must not be repeated after the relay has lost its answer.
+// isRelayable is false for a request whose receiver must know its sender, that takes longer than a relay waits, or whose sender could not bear a lost answer.
 func isRelayable(op rpc.Operation) bool {
 	switch op {
 	case rpc.OpRelay: // it could go in a circle
 		return false
-	case rpc.OpForward, rpc.OpForwardMove, rpc.OpReadState, rpc.OpBatch, rpc.OpSeeds, rpc.OpStart, rpc.OpCreateVote, rpc.OpRefuse, rpc.OpRefuseNewer, rpc.OpRecoverCatalog:
+	case rpc.OpForwardMove, rpc.OpReadState, rpc.OpBatch, rpc.OpSeeds, rpc.OpStart, rpc.OpCreateVote, rpc.OpRefuse, rpc.OpRefuseNewer, rpc.OpRecoverCatalog:
 		return false
 	}
 	return true
@@ -90,7 +90,7 @@ func (w *Wire) Relay(b []byte, now time.Time, reply func([]byte)) {
 		case err == nil:
 			reply(answer)
 		case !isCall: // the errors below would be taken for the node's own answer, for example by a recovery
-			reply(rpc.AnswerFor(fmt.Errorf("%w, also through a relay: %v", rpc.ErrNoAnswer, err)))
+			reply(rpc.AnswerFor(fmt.Errorf("%w: %v", rpc.ErrRelayFailed, err)))
 		case errors.Is(err, wire.ErrNotSent):
 			reply(rpc.AnswerFor(fmt.Errorf("%w; %w", err, group.ErrNoMember)))
 		default:

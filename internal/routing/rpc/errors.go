@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 )
@@ -20,4 +21,6 @@ var (
 	ErrNobodyToAsk = errors.New("no node of the fleet can do this now")
 	// ErrNoAnswer is returned if one attempt was not answered in time. The call may have time for another one.
 	ErrNoAnswer = errors.New("the node did not answer in time")
+	// ErrRelayFailed is the ErrNoAnswer of a request that a third node has tried to pass on. It may have been carried out.
+	ErrRelayFailed = fmt.Errorf("%w, also through a relay", ErrNoAnswer)
 )

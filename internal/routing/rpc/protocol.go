@@ -285,6 +285,7 @@ var remoteErrors = [...]error{
 	group.ErrTooManyGroups,
 	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, protocol.ErrDormant,
 	retryable.ErrDiskFull, retryable.ErrMemoryShort, retryable.ErrLocked, group.ErrNoHistory,
+	ErrRelayFailed,
 }
 
 // AnswerBody makes the answer of a request that succeeded.

@@ -37,6 +37,7 @@ type peer struct {
 	boot     uint64
 	last     report // zero until one has come
 	lastAt   int64
+	says     flags // what last says about this link
 	busyAt   int64 // when its process was last late
 	silent   bool
 	badSince int64 // 0 while the link is good
@@ -114,12 +115,12 @@ func (t *Table) Receive(from ident.NodeID, boot uint64, b []byte, now int64) {
 		busy := now-max(p.busyAt, t.busyAt) < int64(busyFor) || now-t.checked > int64(lateBeat)
 		p.trips.add(max(took, time.Microsecond), busy)
 	}
-	p.last, p.lastAt = r, now
+	p.last, p.lastAt, p.says = r, now, r.about(t.here)
 }
 
 // isBad reports whether a link fails now, in either direction.
 func (t *Table) isBad(p *peer) bool {
-	return p.silent || p.trips.lossy || p.last.about(t.here)&(silent|lossy) != 0
+	return p.silent || p.trips.lossy || p.says&(silent|lossy) != 0
 }
 
 // isGood reports whether a link can carry the calls of others.
@@ -152,15 +153,15 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 	for i, node := range all {
 		p := t.peers[node]
 		bad := t.isBad(p)
-		if !p.silent && p.last.about(t.here)&silent == 0 {
+		if !p.silent && p.says&silent == 0 {
 			p.mutualAt = now
 		}
 		if p.silent && len(relays[node]) == 0 && now-p.badSince > int64(waryAfter) {
 			p.wary = 0 // the peer is down. If another node hears it first when it returns, that is no second break
 		}
 		p.pass(elapsed, bad && len(relays[node]) > 0)
-		v.links[i] = Link{Node: node, RoundTrip: p.trips.median(), Silent: p.silent, Unheard: !p.silent && p.last.about(t.here)&silent != 0,
-			Lossy: now-p.mutualAt < int64(maxLossyGap) && (p.trips.lossy || p.last.about(t.here)&lossy != 0), Avoided: p.avoided}
+		v.links[i] = Link{Node: node, RoundTrip: p.trips.median(), Silent: p.silent, Unheard: !p.silent && p.says&silent != 0,
+			Lossy: now-p.mutualAt < int64(maxLossyGap) && (p.trips.lossy || p.says&lossy != 0), Avoided: p.avoided}
 		if bad {
 			v.links[i].BadFor = time.Duration(now - p.badSince)
 		}
@@ -177,6 +178,7 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 	}
 	slices.SortStableFunc(t.troubles, func(a, b trouble) int { return int(b.is&avoided) - int(a.is&avoided) }) // a report may not have room for all
 	v.note(t.here, t.troubles)
+	v.sort()
 	t.view.Store(v)
 }
 

@@ -247,6 +247,32 @@ func TestALongerRouteIsNoLoss(t *testing.T) {
 	}
 }
 
+// BenchmarkRoundOfARelay has three regions of 100 nodes. The link between the other two is dead.
+func BenchmarkRoundOfARelay(b *testing.B) {
+	var all []ident.NodeID
+	var troubles [3][]trouble
+	for node := range ident.NodeID(299) {
+		all = append(all, node+1)
+		troubles[node/100] = append(troubles[node/100], trouble{node + 1, silent | avoided})
+	}
+	table, now := New(300), int64(beat)
+	table.Check(now, all, nil)
+	for _, node := range all {
+		r := report{sent: 1}
+		if region := (node - 1) / 100; region < 2 {
+			r.troubles = troubles[1-region]
+		}
+		table.Receive(node, 1, r.append(nil), now)
+	}
+	for b.Loop() {
+		now += int64(beat)
+		table.Check(now, all, nil)
+		for _, node := range all {
+			table.AppendReport(nil, node, now)
+		}
+	}
+}
+
 func FuzzReport(f *testing.F) {
 	f.Add((&report{sent: 1, echo: 2, held: 3, troubles: []trouble{{7, silent}}, reaches: []ident.NodeID{9}}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {

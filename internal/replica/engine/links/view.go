@@ -29,20 +29,26 @@ func (l Link) IsBad() bool { return l.Silent || l.Unheard || l.Lossy }
 type View struct {
 	links    []Link // by node
 	troubled map[ident.NodeID]bool
-	avoided  map[[2]ident.NodeID]bool // by both ends in either order, and by each end alone
+	avoided  map[ident.NodeID][]ident.NodeID // for each end of an avoided link, the other ends in ascending order
 }
 
-// note adds what a node says of its links.
+// note adds what a node says of its links. Call sort after the last one.
 func (v *View) note(from ident.NodeID, troubles []trouble) {
 	for _, t := range troubles {
 		if v.troubled == nil {
-			v.troubled, v.avoided = make(map[ident.NodeID]bool), make(map[[2]ident.NodeID]bool)
+			v.troubled, v.avoided = make(map[ident.NodeID]bool), make(map[ident.NodeID][]ident.NodeID)
 		}
 		if v.troubled[t.node] = true; t.is&avoided != 0 {
-			for _, ends := range [...][2]ident.NodeID{{from, t.node}, {t.node, from}, {from}, {t.node}} {
-				v.avoided[ends] = true
-			}
+			v.avoided[from] = append(v.avoided[from], t.node)
+			v.avoided[t.node] = append(v.avoided[t.node], from)
 		}
+	}
+}
+
+func (v *View) sort() {
+	for node, ends := range v.avoided {
+		slices.Sort(ends)
+		v.avoided[node] = slices.Compact(ends)
 	}
 }
 
@@ -75,8 +81,11 @@ func (v *View) Vouches(node ident.NodeID) bool {
 	return known && (l.Relay != 0 || !l.Silent)
 }
 
+// AvoidedBy returns the other ends of a node's avoided links, in ascending order. The caller must not change them.
+func (v *View) AvoidedBy(node ident.NodeID) []ident.NodeID { return v.avoided[node] }
+
 // AvoidsAny reports whether any link of a node is avoided.
-func (v *View) AvoidsAny(node ident.NodeID) bool { return v.avoided[[2]ident.NodeID{node}] }
+func (v *View) AvoidsAny(node ident.NodeID) bool { return len(v.avoided[node]) > 0 }
 
 // Avoids reports whether the link between any two nodes is avoided.
-func (v *View) Avoids(a, b ident.NodeID) bool { return v.avoided[[2]ident.NodeID{a, b}] }
+func (v *View) Avoids(a, b ident.NodeID) bool { return contains(v.avoided[a], b) }
