@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 func (a AcquireArgument) check() error {
@@ -31,6 +32,9 @@ func acquire(meta group.Meta, l *Lock, a AcquireArgument) (AcquireResult, error)
 	// holders with higher tokens since.
 	renewable := lease.Held && l.Group == uint64(meta.Group)
 	if lease.Held && lease.Owner != a.Owner || a.Token != "" && (!renewable || lease.Token != a.Token) {
+		if a.Token == "" {
+			typedef.MarkInVain(&meta)
+		}
 		result := lease.refusal()
 		if !feature.SecretLockTokens.In(feature.Version(meta.Rules)) { // replicas keep results, so all must change at the same entry
 			result.Token = lease.Token

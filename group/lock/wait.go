@@ -12,8 +12,8 @@ import (
 // is near, the result says that the lock was not acquired. Waiting writes nothing to the log. The lease begins when the lock is acquired.
 // Over HTTP, the time is the field wait_ms of the argument.
 //
-// It does not wait if the argument has a token, or with [group.WithCommandID]. With a key, it tries only once, so it returns early if another
-// process is faster.
+// It does not wait if the argument has a token, or with [group.WithCommandID]. With [group.WithKey], the key keeps the result with which
+// the wait ends.
 func AcquireWait(ctx context.Context, c group.Caller, lock string, a AcquireArgument, wait time.Duration, opts ...group.CallOption) (AcquireResult, error) {
 	return Acquire.Call(ctx, acquiring.Caller(c, wait, nil), lock, a, opts...)
 }

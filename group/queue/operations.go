@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 func push(meta group.Meta, q *Queue, a PushArgument) (PushResult, error) {
@@ -38,6 +39,9 @@ func receive(meta group.Meta, q *Queue, a ReceiveArgument) (ReceiveResult, error
 		return ReceiveResult{}, err
 	}
 	messages, _ := q.page(ready, 0, max(a.Max, 1))
+	if len(messages) == 0 {
+		typedef.MarkInVain(&meta)
+	}
 	for i := range messages {
 		messages[i] = q.change(q.byID[messages[i].ID], func(m *message) { m.receive(meta, cmp.Or(visibility, DefaultVisibility)) })
 	}

@@ -12,7 +12,7 @@ import (
 // near, the result has no messages. Waiting writes nothing to the log, and does not create the queue. Over HTTP, the time is the field
 // wait_ms of the argument.
 //
-// It does not wait with [group.WithCommandID]. With a key, it tries only once, so it returns early if another process is faster.
+// It does not wait with [group.WithCommandID]. With [group.WithKey], the key keeps the result with which the wait ends.
 func ReceiveWait(ctx context.Context, c group.Caller, queue string, a ReceiveArgument, wait time.Duration, opts ...group.CallOption) (ReceiveResult, error) {
 	return Receive.Call(ctx, receiving.Caller(c, wait, nil), queue, a, opts...)
 }

@@ -37,6 +37,9 @@ type Options struct {
 	OnDemand *OnDemand
 	// Key is the caller's name for a command, see group.WithKey. It is ignored by queries.
 	Key string
+	// Tentative says that the Key is to stay free if the command is in vain, see typedef.MarkInVain. The result is then empty. A node or group
+	// without feature.TentativeCommands ignores it, and keeps the result.
+	Tentative bool
 	// Transaction says that the command is the list of steps that group.Transact has encoded.
 	Transaction bool
 	// Holds says that these steps only take or release holds. A node sets it for the steps of a client.

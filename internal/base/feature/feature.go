@@ -120,5 +120,6 @@ const (
 	GlobalIndexes        Feature = 6 // objects keep indexes across objects, and the catalog records them
 	LeaseChanges         Feature = 6 // the lease of a group can change, because followers decline a promise that they cannot keep
 	CanceledWatches      Feature = 6 // a poll of a watch has a ticket, so that its query stops when the watcher leaves
+	TentativeCommands    Feature = 6 // a key does not keep the answer to an attempt of a waiting command that was in vain
 	EditContinuity       Feature = 6 // the result of an edit tells whether earlier batches of its import are still there
 )

@@ -128,6 +128,16 @@ func (s *Slot) attach(c Command) { s.command = c }
 // Attach puts a Command into a *group.Meta. The call is inlined, so the Meta stays on the stack.
 func Attach(meta interface{ attach(Command) }, c Command) { meta.attach(c) }
 
+func (s *Slot) markInVain() {
+	if request, ok := s.command.Outbox.(interface{ MarkInVain() }); ok {
+		request.MarkInVain()
+	}
+}
+
+// MarkInVain says that the command of a *group.Meta has changed nothing, and may succeed later. That matters only if it is tentative, see
+// calloption.Options.
+func MarkInVain(meta interface{ markInVain() }) { meta.markInVain() }
+
 // Attached returns the Command in a Slot.
 func Attached(s *Slot) *Command { return &s.command }
 

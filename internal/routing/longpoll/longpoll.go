@@ -7,8 +7,10 @@ package longpoll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -22,7 +24,7 @@ type Rule[S, A, R, V any] struct {
 	Query *group.Operation0[S, V]
 	// Blocked reports whether the command would be in vain, and what it would return then. It is false for an argument that is not valid.
 	Blocked func(A, V) (R, bool)
-	// Missed reports whether the command was in vain, and may succeed later.
+	// Missed reports whether the command was in vain, and may succeed later. In exactly these cases, it must call typedef.MarkInVain.
 	Missed func(A, R) bool
 }
 
@@ -70,8 +72,9 @@ func Of(t group.Type, operation string) *Command {
 // Caller returns a caller for this command only, which waits for up to limit. The wait ends in time to answer before the deadline of the
 // context. begin may be nil. It is called at most once, before the first wait, and its error ends the call.
 //
-// A command with a key is sent once, when it would succeed or when the wait is over: a second one would only get the first answer. A
-// command with an id is sent at once, since it repeats one that has waited already.
+// A key keeps only one answer. So a command with a key is tentative until the wait is over: if it is in vain, the group stores nothing and
+// returns an empty result. Any other result is the key's, and ends the call. The last attempt is always sent, so that a retry gets the same
+// result as this call. A command with an id is sent at once, since it repeats one that has waited already.
 func (c *Command) Caller(inner group.Caller, limit time.Duration, begin func() error) group.Caller {
 	if limit <= 0 {
 		return inner
@@ -109,7 +112,7 @@ type waiter[S, A, R, V any] struct {
 	lines            lines
 }
 
-func (w *waiter[S, A, R, V]) call(ctx context.Context, c caller, name string, command []byte, opts []group.CallOption) ([]byte, error) {
+func (w *waiter[S, A, R, V]) call(ctx context.Context, c caller, name string, command []byte, opts []group.CallOption) (_ []byte, err error) {
 	options := calloption.Resolve(opts)
 	if !group.CommandID(options.CommandID).IsZero() {
 		return c.Caller.Command(ctx, name, command, opts...)
@@ -120,7 +123,13 @@ func (w *waiter[S, A, R, V]) call(ctx context.Context, c caller, name string, co
 	}
 	wait, stop := c.limited(ctx)
 	defer stop()
-	for first, once := true, options.Key != ""; ; first = false {
+	keyed, tried := options.Key != "", false
+	defer func() {
+		if tried && keyed {
+			err = inDoubt(name, err)
+		}
+	}()
+	for first := true; ; first = false {
 		if err := ctx.Err(); err != nil {
 			return nil, &group.CallError{Op: "command", Group: name, Outcome: group.NotProposed, Err: err}
 		}
@@ -129,11 +138,16 @@ func (w *waiter[S, A, R, V]) call(ctx context.Context, c caller, name string, co
 		if err != nil {
 			return nil, err
 		}
-		if vain, blocked := w.Blocked(arg, state); !blocked || over && once {
-			answer, err := c.Caller.Command(ctx, name, command, opts...)
-			if err != nil || over || once || !w.missed(arg, answer) {
+		if vain, blocked := w.Blocked(arg, state); !blocked || over && keyed {
+			attempt := opts
+			if keyed && !over {
+				attempt = append(slices.Clip(opts), tentative)
+			}
+			answer, err := c.Caller.Command(ctx, name, command, attempt...)
+			if err != nil || over || !w.missed(arg, answer, keyed) {
 				return answer, err
 			}
+			tried = true
 		} else if over {
 			return w.result.Append(nil, &vain)
 		}
@@ -152,7 +166,24 @@ func (w *waiter[S, A, R, V]) call(ctx context.Context, c caller, name string, co
 	}
 }
 
-func (w *waiter[S, A, R, V]) missed(arg A, answer []byte) bool {
+func tentative(o calloption.Options) calloption.Options { o.Tentative = true; return o }
+
+// inDoubt makes the outcome of a call unknown that fails after a tentative attempt. A client may have sent that attempt twice, and nothing keeps the
+// other copy from being applied while the key is free.
+func inDoubt(name string, err error) error {
+	if group.OutcomeOf(err) != group.NotProposed {
+		return err
+	}
+	if call, ok := errors.AsType[*group.CallError](err); ok {
+		err = call.Err
+	}
+	return &group.CallError{Op: "command", Group: name, Outcome: group.Unknown, Err: err}
+}
+
+func (w *waiter[S, A, R, V]) missed(arg A, answer []byte, keyed bool) bool {
+	if keyed {
+		return len(answer) == 0
+	}
 	var result R
 	return w.result.Decode(answer, &result) == nil && w.Missed(arg, result)
 }

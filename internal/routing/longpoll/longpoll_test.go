@@ -18,7 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/longpoll"
 )
 
-// counted counts the commands that reach a group. It calls before ahead of each, and drops the options that a test has made up.
+// counted counts the commands that reach a group. It calls before ahead of each, and drops the command id that a test has made up.
 type counted struct {
 	group.Caller
 	commands atomic.Int32
@@ -29,7 +29,10 @@ func (c *counted) Command(ctx context.Context, name string, command []byte, opts
 	if c.commands.Add(1); c.before != nil {
 		c.before()
 	}
-	return c.Caller.Command(ctx, name, command, opts[len(opts)-1])
+	return c.Caller.Command(ctx, name, command, append(opts, func(o calloption.Options) calloption.Options {
+		o.CommandID = group.CommandID{}
+		return o
+	})...)
 }
 
 func push(t *testing.T, c group.Caller, m queue.PushArgument) {
@@ -84,7 +87,7 @@ func TestEachMessageCostsOneCommandHoweverManyWait(t *testing.T) {
 }
 
 func TestWhenAWaitEnds(t *testing.T) {
-	key := func(o calloption.Options) calloption.Options { o.Key = "k"; return o }
+	key := group.WithKey("k")
 	for name, c := range map[string]struct {
 		deadline, cancel time.Duration
 		option           group.CallOption
@@ -98,7 +101,8 @@ func TestWhenAWaitEnds(t *testing.T) {
 		"canceled":                       {cancel: time.Minute, want: "not proposed", after: time.Minute},
 		"it goes on after a lost race":   {stolen: true, want: "nothing", after: time.Hour, commands: 1},
 		"a key is sent in the end":       {option: key, want: "nothing", after: time.Hour, commands: 1},
-		"a key is sent only once":        {option: key, stolen: true, want: "nothing", commands: 1},
+		"a key outlasts a lost race":     {option: key, stolen: true, want: "nothing", after: time.Hour, commands: 2},
+		"canceled after a lost race":     {option: key, stolen: true, cancel: time.Minute, want: group.Unknown.String(), after: time.Minute, commands: 1},
 		"a repeated command has no wait": {option: group.WithCommandID(group.CommandID{Session: 1, Sequence: 1}), want: "nothing", commands: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -128,6 +132,54 @@ func TestWhenAWaitEnds(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAKeyKeepsTheResultWithWhichItsWaitEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, key := grouptest.New(t, queue.Type), group.WithKey("k")
+		c := &counted{Caller: g}
+		c.before = func() {
+			c.before = nil
+			queue.Receive.Call(t.Context(), g, "q", queue.ReceiveArgument{})
+		}
+		got := receive(t.Context(), c, key)
+		for _, body := range []string{"stolen", "mine", "left"} {
+			push(t, g, queue.PushArgument{Body: body})
+			synctest.Wait()
+		}
+		if first, retry := <-got, <-receive(t.Context(), g, key); first != "mine" || retry != first {
+			t.Errorf("it got %s, and its retry %s", first, retry)
+		}
+		if r, err := queue.Receive.Call(t.Context(), g, "q", queue.ReceiveArgument{}, key); len(r.Messages) != 1 || r.Messages[0].Body != "mine" {
+			t.Errorf("a retry that does not wait: %+v, %v", r, err)
+		}
+		if body := <-receive(t.Context(), g); body != "left" {
+			t.Errorf("the retries have left %s", body)
+		}
+
+		late := group.WithKey("late")
+		first := <-receive(t.Context(), g, late)
+		push(t, g, queue.PushArgument{Body: "too late"})
+		if retry := <-receive(t.Context(), g, late); first != "nothing" || retry != first {
+			t.Errorf("a wait in vain got %s, and its retry %s", first, retry)
+		}
+	})
+}
+
+func TestAcquireWithAKeyWaitsAgainAfterALostRace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := grouptest.New(t, lock.Type)
+		c := &counted{Caller: g}
+		c.before = func() {
+			c.before = nil
+			lock.Acquire.Call(t.Context(), g, "l", lock.AcquireArgument{Owner: "ana", TTLMillis: 1000})
+			time.AfterFunc(time.Second, func() { g.Advance(time.Second) })
+		}
+		r, err := lock.AcquireWait(t.Context(), c, "l", lock.AcquireArgument{Owner: "ben", TTLMillis: 1000}, time.Minute, group.WithKey("k"))
+		if !r.Acquired || c.commands.Load() != 2 {
+			t.Errorf("%+v after %d commands, %v", r, c.commands.Load(), err)
+		}
+	})
 }
 
 func TestAcquireWaitsForTheLock(t *testing.T) {

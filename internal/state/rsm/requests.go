@@ -91,13 +91,14 @@ func (f *features) serveChores(c *stage.Context, body []byte) error {
 // isUnheard reports whether nobody gets the result of a request's command.
 func isUnheard(r *protocol.Request) bool { return r.Kind == protocol.RequestDeliver && r.Reply == "" }
 
-// A machineRequest is a request that a member of a state machine serves. It is the outbox of a command that came with a token.
+// A machineRequest is a request that a member of a state machine serves. It is the outbox of a command that came with a token, or is tentative.
 type machineRequest struct {
 	*command
 	features
 	request protocol.Request
 	context stage.Context
 	token   string
+	inVain  *bool
 	failed  error // the member cannot go on
 }
 
@@ -128,7 +129,7 @@ func (c *command) applyRequest(it *protocol.Item) (answer []byte, err error) {
 
 // RunCommand implements stage.Runner.
 func (m *machineRequest) RunCommand(command stage.Command) ([]byte, bool, error) {
-	if m.token = command.Token; m.token == "" {
+	if m.token, m.inVain = command.Token, command.InVain; m.token == "" && m.inVain == nil {
 		m.failed = m.run(command.Body)
 	} else {
 		meta := program.WithCommand(*m.currentMeta(), typedef.Command{Outbox: m})
@@ -142,3 +143,10 @@ func (m *machineRequest) EndIfBlank() {}
 
 // TokenName implements outbox.Authenticated. The name is no part of the fingerprint of a key.
 func (m *machineRequest) TokenName() string { return m.token }
+
+// MarkInVain serves typedef.MarkInVain.
+func (m *machineRequest) MarkInVain() {
+	if m.inVain != nil {
+		*m.inVain = true
+	}
+}

@@ -81,7 +81,11 @@ func TestOnlyNodesSendRequestsOfGroups(t *testing.T) {
 
 func TestBadFramesAreRefused(t *testing.T) {
 	whole := filled[Request]().Append(nil)
-	release4 := len(whole) - 2 // without ReadsIdentity and Overtime
+	release5 := len(whole) - 1 // without Tentative
+	release4 := release5 - 2   // also without ReadsIdentity and Overtime
+	if q, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:release5]), 0))).Request(); err != nil || !q.ReadsIdentity || q.Options.Tentative {
+		t.Errorf("a frame of release 5: %+v, %v", q, err)
+	}
 	if q, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:release4]), 0))).Request(); err != nil || q.ReadsIdentity {
 		t.Errorf("a frame of release 4: %+v, %v", q, err)
 	}
@@ -89,7 +93,7 @@ func TestBadFramesAreRefused(t *testing.T) {
 		if _, err := NewReader(bytes.NewReader(whole[:n])).Request(); err != io.ErrUnexpectedEOF {
 			t.Errorf("a stream that ends after %d bytes: %v", n, err)
 		}
-		if n >= 4 && n != release4 {
+		if n >= 4 && n != release4 && n != release5 {
 			if _, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:n]), 0))).Request(); !errors.Is(err, ErrMalformed) {
 				t.Errorf("a frame of %d bytes: %v", n, err)
 			}

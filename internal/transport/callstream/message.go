@@ -130,6 +130,9 @@ func (r *Request) fields(c *coder) {
 		c.flag(&r.ReadsIdentity)
 		number(c, &r.Overtime)
 	}
+	if c.more() {
+		c.flag(&r.Options.Tentative)
+	}
 }
 
 // Session is a session between a client and one group.

@@ -85,7 +85,13 @@ func command(c *stage.Context, r *protocol.Request) ([]byte, error) {
 	if err := c.Refusal(); err != nil {
 		return nil, err
 	}
+	if keyed && r.IsTentative() && feature.TentativeCommands.In(c.Rules) {
+		run.InVain = new(bool)
+	}
 	result, refused, err := c.Run(run)
+	if run.InVain != nil && *run.InVain && err == nil {
+		return protocol.EncodeResult(nil, nil, nil), nil // the caller goes on waiting, and needs its key again
+	}
 	answer := protocol.EncodeAnswer(result, err, int(c.Rules))
 	if keyed && !refused {
 		c.Remember(ledger.KeyFor(ledger.RecordKey, r.ID), keyTime(c, r), fingerprint, answer)

@@ -38,8 +38,12 @@ func Keyed(kind RequestKind, key string, body []byte) (Request, error) {
 func CommandRequest(command []byte, o *calloption.Options) (Request, error) {
 	r, err := Keyed(RequestCommand, o.Key, command)
 	r.Name, r.Previous = o.Token, uint64(binfmt.ByteOf(o.Edit))
+	r.Stamp = uint64(binfmt.ByteOf(o.Tentative))
 	return r, err
 }
+
+// IsTentative reports whether the request is a command with calloption.Options.Tentative.
+func (r *Request) IsTentative() bool { return r.Kind == RequestCommand && r.Stamp != 0 }
 
 // Edits reports whether the body is a command of package edit.
 func (r *Request) Edits() bool { return r.Kind == RequestCommand && r.Previous != 0 }

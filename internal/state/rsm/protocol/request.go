@@ -24,7 +24,7 @@ type RequestKind uint8
 
 // The kinds, with the fields that each uses. Those that are marked come from package coordinator.
 const (
-	RequestCommand RequestKind = iota // ID of a key or zero, Brief, Name of a token, Number: see GiveUpRequest, Previous: see Edits, Body: a command
+	RequestCommand RequestKind = iota // ID of a key or zero, Brief, Name of a token, Number: see GiveUpRequest, Previous: see Edits, Stamp: see IsTentative, Body: a command
 	RequestBegin                      // ID of a key or zero, Brief, Previous: see Keyed, Name of a token, Stamp: see Locks, Body: the steps of a transaction
 	RequestCollect                    // ID of a transaction: its outcome
 	RequestDeliver                    // courier. ID and Stamp of a stream, Name and Type of its sender, Number, Previous, Reply, Brief, Body
