@@ -3,7 +3,6 @@ package httpapi
 import (
 	"container/list"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -18,7 +17,9 @@ const (
 	maxHeadMemory = 128 << 20
 	// headFactor is the most memory that a byte of a head takes when it is parsed: a field of five bytes is an entry of a map.
 	headFactor = 24
-	// unseenHeadMemory is what the next head can take without being counted. HTTP/1 reads 4 KiB ahead, and HTTP/2 reads one head beside other requests.
+	// fieldBytes is about the memory of a parsed field without its name and value.
+	fieldBytes = 128
+	// unseenHeadMemory is what the next head can take without being counted. HTTP/1 reads 4 KiB ahead.
 	unseenHeadMemory = 128 << 10
 )
 
@@ -35,7 +36,8 @@ type heads struct {
 type meteredListener struct {
 	net.Listener
 	heads *heads
-	tls   bool
+	tls   *tls.Config // nil without TLS
+	log   *slog.Logger
 }
 
 func (l meteredListener) Accept() (net.Conn, error) {
@@ -43,9 +45,13 @@ func (l meteredListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &meteredConn{Conn: conn, heads: l.heads, tls: l.tls}
-	c.conn = c
-	return c, nil
+	c := &meteredConn{Conn: conn, heads: l.heads, tls: l.tls != nil}
+	c.conn, c.unserved.conn = c, c
+	plain := &plainConn{Conn: c, meter: c, log: l.log}
+	if l.tls != nil {
+		plain.Conn = tls.Server(c, l.tls)
+	}
+	return plain, nil
 }
 
 type headPhase uint8
@@ -67,6 +73,7 @@ type meteredConn struct {
 	// These are guarded by heads.mu.
 	phase headPhase
 	headHolder
+	unserved unservedHeads
 }
 
 // A headHolder is memory that closing a connection frees. It is guarded by heads.mu.
@@ -78,11 +85,10 @@ type headHolder struct {
 
 // meterOf returns nil for a connection of the program's own server.
 func meterOf(conn any) *meteredConn {
-	if secure, ok := conn.(*tls.Conn); ok {
-		conn = secure.NetConn()
+	if c, ok := conn.(*plainConn); ok {
+		return c.meter
 	}
-	c, _ := conn.(*meteredConn)
-	return c
+	return nil
 }
 
 func meterFor(r *http.Request) *meteredConn { return meterOf(r.Context().Value(connectionKey{})) }
@@ -104,14 +110,6 @@ func (c *meteredConn) Write(p []byte) (int, error) {
 		c.hello.Do(func() { c.update(func() { c.hold(0) }) })
 	}
 	return c.Conn.Write(p)
-}
-
-// CloseWrite lets http.Server deliver a refusal before it closes the connection.
-func (c *meteredConn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
 }
 
 // changed follows http.Server.ConnState.
@@ -137,6 +135,7 @@ func (c *meteredConn) parsed(r *http.Request) {
 	}
 	size := headBytes(r)
 	c.update(func() {
+		c.unserved.remove()
 		if c.phase != headAdmitted {
 			c.hold(max(c.held, unseenHeadMemory) + size)
 		}
@@ -184,6 +183,9 @@ func (c *meteredConn) update(change func()) {
 func (c *meteredConn) enter(p headPhase) {
 	c.phase = p
 	c.hold(0)
+	if p == headClosed {
+		c.unserved.hold(0)
+	}
 }
 
 func (o *headHolder) hold(bytes int64) {

@@ -49,8 +49,10 @@ func (y *stay) hasRoom(bytes int64) bool {
 
 // headBytes returns about the memory of the URL and the header of a request.
 func headBytes(r *http.Request) int64 {
-	const fieldBytes = 128
-	size := 3 * len(r.RequestURI) // as it came, parsed, and as an argument
+	size := 3*len(r.RequestURI) + len(r.Host) // as it came, parsed, and as an argument
+	for name := range r.Trailer {
+		size += fieldBytes + len(name)
+	}
 	for name, values := range r.Header {
 		for _, v := range values {
 			size += fieldBytes + len(name) + len(v)

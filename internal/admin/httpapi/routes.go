@@ -54,6 +54,7 @@ func (s *Server) routes() http.Handler {
 		mux.Handle(pattern, s.serve(p))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		restoreTLS(r)
 		meterFor(r).parsed(r)
 		s.connections.limitBody(w, r) // also for what the mux answers by itself
 		mux.ServeHTTP(w, meterStream(w, r))

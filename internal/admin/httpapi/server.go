@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,6 +18,7 @@ const (
 	readTimeout   = 15 * time.Second // time limit of a request that changes nothing
 	changeTimeout = 60 * time.Second // time limit of a request that changes something
 	longestChange = 24 * time.Hour   // the most that TimeoutHeader allows for it: a large state takes time to move
+	headTimeout   = 10 * time.Second // time limit of a TLS handshake, and of the head of a request
 	eventWait     = 25 * time.Second // how long a request waits for events
 )
 
@@ -110,22 +110,19 @@ func (s *Server) Start() error {
 	if s.watches.Limit() < int64(s.options.MaxWatches) {
 		s.log.Warn("the limit of open files allows fewer watches than configured: raise it, for example with LimitNOFILE", "watches", s.watches.Limit(), "configured", s.options.MaxWatches, "open_files", s.options.OpenFiles)
 	}
-	l = meteredListener{l, &heads{log: s.connections.log}, s.options.TLS != nil}
-	if c := s.options.TLS; c != nil {
-		c = c.Clone()
-		if len(c.NextProtos) == 0 {
-			c.NextProtos = []string{"h2", "http/1.1"}
-		}
-		l = tls.NewListener(l, c)
+	secure := s.options.TLS.Clone()
+	if secure != nil && len(secure.NextProtos) == 0 {
+		secure.NextProtos = []string{"h2", "http/1.1"}
 	}
+	l = meteredListener{l, &heads{log: s.connections.log}, secure, s.log}
 	s.http = &http.Server{
 		Handler:           s.handler,
-		ReadHeaderTimeout: 10 * time.Second,
+		ReadHeaderTimeout: headTimeout,
 		IdleTimeout:       2 * time.Minute,
 		WriteTimeout:      maxProfile + time.Minute, // longer than any request; it ends callers that do not read the answer
 		MaxHeaderBytes:    maxHeadBytes,
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: 32,       // the pages of one browser share a connection
+			MaxConcurrentStreams: maxStreams,
 			MaxReadFrameSize:     16 << 10, // each connection, also a stranger's, keeps a buffer for its largest frame, which no budget counts
 		},
 		ConnState:   s.connections.changed,
@@ -134,8 +131,7 @@ func (s *Server) Start() error {
 	}
 	s.http.Protocols = new(http.Protocols)
 	s.http.Protocols.SetHTTP1(true)
-	s.http.Protocols.SetHTTP2(true)
-	s.http.Protocols.SetUnencryptedHTTP2(true) // proxies stream in both directions only over HTTP/2
+	s.http.Protocols.SetUnencryptedHTTP2(true) // also above TLS, see plainConn. Proxies stream in both directions only over HTTP/2
 	s.served = make(chan struct{})
 	go func() {
 		defer close(s.served)

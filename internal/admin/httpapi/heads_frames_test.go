@@ -1,0 +1,183 @@
+package httpapi_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi/admintest"
+)
+
+const resetFrame, continuationFrame = 3, 9
+
+// deafNode runs commands that go on after their callers have left.
+type deafNode struct {
+	*admintest.Node
+	began, end chan struct{}
+}
+
+func (n deafNode) CallJSON(context.Context, httpapi.Operation, string) ([]byte, error) {
+	n.began <- struct{}{}
+	<-n.end
+	return []byte("0"), nil
+}
+
+// A frameRig is a server, and callers that write frames of HTTP/2 by hand.
+type frameRig struct {
+	*testing.T
+	node   deafNode
+	addr   string
+	client *tls.Config // nil without TLS
+}
+
+var frameToken = strings.Repeat("t", 32)
+
+func newFrameRig(t *testing.T, secure bool) *frameRig {
+	r := &frameRig{T: t, node: deafNode{admintest.New(), make(chan struct{}, 1000), make(chan struct{})}}
+	o := httpapi.Options{Addr: "127.0.0.1:0", Token: frameToken, Logger: quiet}
+	if secure {
+		cert, pool := certificate()
+		o.TLS, r.client = &tls.Config{Certificates: []tls.Certificate{cert}}, &tls.Config{RootCAs: pool, ServerName: "127.0.0.1", NextProtos: []string{"h2"}}
+	}
+	s, err := httpapi.NewServer(r.node, o)
+	r.must(err)
+	r.must(s.Start())
+	t.Cleanup(func() {
+		close(r.node.end)
+		s.Shutdown(t.Context())
+	})
+	r.addr = s.Addr()
+	return r
+}
+
+func (r *frameRig) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// dial opens a connection that takes no bodies of answers.
+func (r *frameRig) dial() net.Conn {
+	conn, err := net.Dial("tcp", r.addr)
+	r.must(err)
+	if r.client != nil {
+		conn = tls.Client(conn, r.client)
+	}
+	r.Cleanup(func() { conn.Close() })
+	r.send(conn, []byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), frame(settingsFrame, 0, 0, []byte{0, 4, 0, 0, 0, 0}))
+	return conn
+}
+
+func (r *frameRig) send(conn net.Conn, frames ...[]byte) {
+	r.Helper()
+	_, err := conn.Write(bytes.Join(frames, nil))
+	r.must(err)
+}
+
+// head returns that of a command, with so many more fields. Each of these is one byte on the wire, and counts as about 130 in memory.
+func (r *frameRig) head(group string, fields int) (b []byte) {
+	for _, f := range [][2]string{
+		{":method", "POST"}, {":scheme", "https"}, {":authority", r.addr}, {":path", "/v1/groups/" + group + "/call/add"},
+		{"authorization", "Bearer " + frameToken}, {"content-type", "application/json"},
+	} {
+		b = append(append(b, 0, byte(len(f[0]))), f[0]...)
+		b = append(append(b, byte(len(f[1]))), f[1]...)
+	}
+	const age = 0x80 | 21 // RFC 7541, appendix A
+	return append(b, bytes.Repeat([]byte{age}, fields)...)
+}
+
+// occupy sends a command, and returns when it runs.
+func (r *frameRig) occupy(conn net.Conn, stream uint32, group string) {
+	r.send(conn, frame(headersFrame, endHeaders, stream, r.head(group, 0)), frame(dataFrame, endStream, stream, []byte("1")))
+	<-r.node.began
+}
+
+// pingOver returns when the server has read all that was sent.
+func pingOver(conn net.Conn) error {
+	_, err := conn.Write(frame(pingFrame, 0, 0, make([]byte, 8)))
+	return errors.Join(err, awaitFrame(conn, pingFrame, 0))
+}
+
+func TestHeadsOfHTTP2CountWhileNoHandlerHasThem(t *testing.T) {
+	cancel := func(stream uint32) []byte { return frame(resetFrame, 0, stream, []byte{0, 0, 0, 8}) }
+	for name, c := range map[string]struct {
+		connections int // for about 150 MiB
+		fill        func(r *frameRig, conn net.Conn, group string)
+	}{
+		"canceled behind running requests": {6, func(r *frameRig, conn net.Conn, group string) {
+			for stream := uint32(1); stream < 2*32; stream += 2 {
+				r.occupy(conn, stream, group)
+			}
+			r.send(conn, cancel(1))
+			for stream := uint32(101); stream < 101+2*110; stream += 2 {
+				r.send(conn, frame(headersFrame, endStream|endHeaders, stream, r.head(group, 1700)), cancel(stream))
+			}
+		}},
+		"too long, and the refusal is not read": {18, func(r *frameRig, conn net.Conn, group string) {
+			for stream := uint32(1); stream < 2*32; stream += 2 {
+				r.send(conn, frame(headersFrame, endStream|endHeaders, stream, r.head(group, 2000)))
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newFrameRig(t, true)
+			var all []net.Conn
+			for i := range c.connections {
+				all = append(all, r.dial())
+				c.fill(r, all[i], strings.Repeat("g", 1+i))
+				r.must(pingOver(all[i]))
+			}
+			if pingOver(all[0]) == nil {
+				t.Error("the oldest connection is still open")
+			}
+			if err := pingOver(all[len(all)/2]); err != nil {
+				t.Errorf("more connections were closed than the limit requires: %v", err)
+			}
+		})
+	}
+}
+
+func TestAnUnfinishedHeadOfHTTP2CountsBesideAnAcceptedRequest(t *testing.T) {
+	r := newFrameRig(t, false)
+	var all []net.Conn
+	for i := range 600 { // 140 MiB
+		all = append(all, r.dial())
+		r.occupy(all[i], 1, strings.Repeat("g", 1+i%20))
+		r.send(all[i], frame(headersFrame, endStream, 3, r.head("g", 1800)))
+	}
+	closed := 0
+	for _, conn := range slices.Backward(all) { // the newest have made the server close others
+		_, err := conn.Write(frame(continuationFrame, endHeaders, 3, nil))
+		if err != nil || pingOver(conn) != nil {
+			closed++
+		}
+	}
+	if closed == 0 || closed > 150 {
+		t.Errorf("%d connections were closed", closed)
+	}
+}
+
+// Go's client opens up to 100 streams before it has learned the limit.
+func TestRefusedStreamsOfHTTP2DoNotCount(t *testing.T) {
+	r := newFrameRig(t, false)
+	var all []net.Conn
+	for i := range 8 { // the refused heads would have 170 MiB
+		all = append(all, r.dial())
+		for stream := uint32(1); stream < 2*32; stream += 2 {
+			r.occupy(all[i], stream, strings.Repeat("g", 1+i))
+		}
+		for stream := uint32(101); stream < 101+2*100; stream += 2 {
+			r.send(all[i], frame(headersFrame, endStream|endHeaders, stream, r.head("g", 1700)))
+			r.must(awaitFrame(all[i], resetFrame, 0))
+		}
+	}
+	r.must(pingOver(all[0]))
+}
