@@ -91,6 +91,9 @@ func (s *Server) Connected(node ident.NodeID, boot uint64) {
 // Disconnected implements wire.Handler.
 func (s *Server) Disconnected(node ident.NodeID) { s.queries.gaveUp.Lost(uint64(node)) }
 
+// CallerLost implements wire.CallerTracker.
+func (s *Server) CallerLost(from ident.NodeID) { s.queries.gaveUp.Lost(uint64(from)) }
+
 // Calling implements wire.Witness.
 func (s *Server) Calling(from ident.NodeID, boot uint64) { s.Control.Cuts.Heard(from, boot) }
 

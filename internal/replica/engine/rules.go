@@ -87,4 +87,5 @@ func (h *Versions) KnownRules() uint8 { return h.config.Rules }
 func (h *Versions) KnownRulesOf(node ident.NodeID) uint8 { return h.health.peers.Of(node).Rules }
 
 // Assumes is FleetHas for a feature that every release that can join knows. A node without a catalog can take it for granted.
+// For a newer feature, the caller must cope with a node that refuses it.
 func (h *Versions) Assumes(f feature.Feature) bool { return h.catalog() == nil || h.FleetHas(f) }

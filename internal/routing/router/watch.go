@@ -230,14 +230,18 @@ func canceled(ctx context.Context) error {
 	return nil
 }
 
-// pollRemote is poll at another node.
+// pollRemote is poll at another node. A node without a catalog does not know the fleet's version, so it tries a ticket first.
 func (r *Router) pollRemote(ctx context.Context, route cache.Route, query []byte, known watch.Known, deadline time.Time) (watch.Answer, error) {
 	var ticket cancellation.Ticket
-	cancels := r.Versions.FleetHas(feature.CanceledWatches)
+	cancels := r.Versions.Assumes(feature.CanceledWatches)
 	if cancels {
 		ticket = cancellation.Ticket{Sender: uint64(r.ID), Number: r.tickets.Add(1)}
 	}
 	a := r.ask(ctx, route, rpc.AppendWatch(nil, route.Group, ticket, known, query), deadline)
+	if cancels && rpc.IsUnreadable(a.err) {
+		cancels = false
+		a = r.ask(ctx, route, rpc.AppendWatch(nil, route.Group, cancellation.Ticket{}, known, query), deadline)
+	}
 	if a.err == nil {
 		return rpc.DecodeWatched(a.result)
 	}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -325,6 +326,12 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string { return e.text }
 func (e *RemoteError) Unwrap() error { return e.sentinel }
+
+// IsUnreadable reports whether another node has answered with ErrMalformedRequest, as it does if its release lacks the operation. That error has no code.
+func IsUnreadable(err error) bool {
+	remote, ok := errors.AsType[*RemoteError](err)
+	return ok && strings.HasPrefix(remote.text, ErrMalformedRequest.Error())
+}
 
 // ReadAnswer returns the body of an answer, or the error that the other node returned.
 func ReadAnswer(from ident.NodeID, groupName string, b []byte) ([]byte, error) {

@@ -127,6 +127,15 @@ func (r *reportRig) separate(a, b int) {
 	r.network.Hold(b, a, 2*time.Minute)
 }
 
+// inactiveNode starts a fourth node, which is never activated. If that fails, it returns one of the others.
+func (r *reportRig) inactiveNode() group.Caller {
+	if err := r.startNode(Nodes, r.app); err != nil {
+		r.t.Error(err)
+	}
+	time.Sleep(5 * time.Second)
+	return r.all[len(r.all)-1]
+}
+
 func TestASlowQueryRunsOnceAndStopsWithItsCaller(t *testing.T) {
 	for _, lease := range []time.Duration{0, 50 * time.Millisecond} {
 		withReport(t, lease, func(r *reportRig) {
@@ -143,7 +152,8 @@ func TestASlowQueryRunsOnceAndStopsWithItsCaller(t *testing.T) {
 
 func TestASlowQueryStopsWithItsWatcher(t *testing.T) {
 	withReport(t, 0, func(r *reportRig) {
-		for i, n := range r.all[:2] {
+		caller := r.inactiveNode()
+		for i, n := range []group.Caller{r.all[0], r.all[1], caller} {
 			ctx, cancel := context.WithCancel(r.ctx)
 			r.rows.Store(0)
 			time.AfterFunc(1500*time.Millisecond, cancel)
@@ -175,14 +185,27 @@ func TestASlowQueryStopsWithTheNodeThatForwardedIt(t *testing.T) {
 	})
 }
 
+func TestASlowQueryStopsWithANodeThatIsNeverActivated(t *testing.T) {
+	withReport(t, 0, func(r *reportRig) {
+		caller := r.inactiveNode()
+		ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
+		defer cancel()
+		time.AfterFunc(500*time.Millisecond, func() {
+			for i := range Nodes {
+				r.separate(Nodes, i)
+			}
+		})
+		err := r.through(caller)(ctx, 50)
+		time.Sleep(time.Minute)
+		if read := r.rows.Load(); err == nil || read == 0 || read > 20 {
+			t.Errorf("it has read %d rows for a node that is cut off: %v", read, err)
+		}
+	})
+}
+
 func TestANodeThatIsNeverActivatedPassesOnItsDeadlines(t *testing.T) {
 	withReport(t, 0, func(r *reportRig) {
-		if err := r.startNode(Nodes, r.app); err != nil {
-			t.Error(err)
-			return
-		}
-		caller := r.all[Nodes]
-		time.Sleep(5 * time.Second)
+		caller := r.inactiveNode()
 		before, err := r.work.Call(r.ctx, caller, "report", 0)
 		if err != nil {
 			t.Error(err)

@@ -16,6 +16,14 @@ type Witness interface {
 	Calling(from ident.NodeID, boot uint64)
 }
 
+// A CallerTracker is a Handler that stops working for callers that are gone. Disconnected does not tell of all of them: this node has no consensus
+// connection to one that only calls.
+type CallerTracker interface {
+	// CallerLost is called when a node's connection for calls has ended, so that its requests can get no answers. The node may have a newer one
+	// already. It must not block.
+	CallerLost(from ident.NodeID)
+}
+
 // caller is an accepted connection for calls. Answers have an outbox of their own.
 type caller struct {
 	t    *Transport
@@ -47,6 +55,9 @@ func (t *Transport) receiveCalls(conn net.Conn, h hello) error {
 	}()
 	err := c.read(h)
 	conn.Close()
+	if tracker, ok := t.cfg.Handler.(CallerTracker); ok && !h.oneOff {
+		tracker.CallerLost(h.node)
+	}
 	stop <- err
 	<-wrote
 	c.out.mu.Lock()
