@@ -72,8 +72,16 @@ func (r *roster) count() (leaders, awake int) {
 // ActiveIf is like LoadedIf, but leaves out the members that sleep, unless they have failed or differ from others. Its work does not depend on
 // their number.
 func (h *Directory) ActiveIf(keep func(*Info) bool) (out []Info) {
+	var info Info
+	v := h.members.View() // before the roster, to which a stopped member may pass
+	for g, s := range v.AllStopped() {
+		if info = stoppedInfo(g, s); keep(&info) {
+			out = append(out, info)
+		}
+	}
 	r := &h.roster
 	r.mu.Lock()
+	v.Close()
 	for _, m := range r.active {
 		if info := m.info.Load(); keep(info) {
 			out = append(out, *info)
@@ -147,6 +155,9 @@ func (h *Directory) Usage(least traffic.Heavy) (u traffic.Usage) {
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
 		u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(n.Size, rows[store.Key{Group: g, Member: c.Member}])}}, least)
 	})
+	for g, s := range v.AllStopped() {
+		u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: rows[store.Key{Group: g, Member: s.Member}]}}, least)
+	}
 	v.Close()
 	now := h.exec.Monotonic()
 	exact := func(rate float64) float64 { return math.Round(rate*1024) / 1024 } // so that the sum does not depend on the order

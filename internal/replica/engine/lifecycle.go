@@ -128,6 +128,9 @@ func (h *loader) newMember(r durable.Record) *member {
 // start runs a member that the store knows. If only this member has a problem, it is shown as failed, and start returns
 // nil. leader is for load, and turnAt for awaitsTurn.
 func (h *Lifecycle) start(r durable.Record, leader consensus.MemberID, turnAt int64) error {
+	if h.staysStopped(&r) {
+		return h.startStopped(&r.Spec)
+	}
 	m := h.loader.newMember(r)
 	if m.stay.passing = h.memory.Churns(); r.Fenced == 0 {
 		m.turnAt = turnAt
@@ -136,10 +139,7 @@ func (h *Lifecycle) start(r durable.Record, leader consensus.MemberID, turnAt in
 	h.mu.Lock()
 	if !h.members.Add(r.Group, m) {
 		defer h.mu.Unlock()
-		if hosted, ok := h.directory.Info(r.Group); ok && !h.closed.Load() {
-			return sameMember(&r.Spec, hosted.Member)
-		}
-		return ErrStopped
+		return h.notAdded(&r.Spec)
 	}
 	if r.Group.IsCatalog() {
 		h.newestCatalog.Store(max(h.newestCatalog.Load(), uint64(r.Group)))
@@ -157,6 +157,14 @@ func (h *Lifecycle) start(r durable.Record, leader consensus.MemberID, turnAt in
 		return ErrStopped
 	}
 	return nil
+}
+
+// notAdded returns the result of a start whose member the table has refused.
+func (h *Lifecycle) notAdded(spec *Spec) error {
+	if hosted, ok := h.directory.Info(spec.Group); ok && !h.closed.Load() {
+		return sameMember(spec, hosted.Member)
+	}
+	return ErrStopped
 }
 
 // Destroy stops a member and deletes its data. It is idempotent. If it fails, call it again: the stopped member is shown

@@ -188,7 +188,7 @@ func (h *Calls) refusalOf(g ident.GroupID) error {
 	case m != nil:
 		return applier.ErrUnloaded // it was just loaded
 	case u == nil:
-		return noMember(g)
+		return h.directory.absence(g)
 	}
 	if info := h.directory.infoOf(g, u); info.Role != consensus.Leader && info.Leader != 0 {
 		return &NotLeaderError{Group: u.Name, Leader: info.Leader, Term: info.Term}

@@ -25,7 +25,7 @@ import (
 // parallelLoads is how many members are loaded at a time. They wait for the disk most of the time.
 const parallelLoads = 8
 
-// find returns this node's member of a group, or what stays of it while it is unloaded. Both are nil if there is none.
+// find returns this node's member of a group, or what stays of it while it is unloaded. Both are nil if there is none, or if it is stopped.
 func (h *shared) find(g ident.GroupID) (*member, *residency.Unloaded) {
 	v := h.members.View()
 	defer v.Close()
@@ -45,6 +45,8 @@ func (h *loader) await(g ident.GroupID, w residency.Waiter) {
 		switch {
 		case h.closed.Load():
 			return ErrStopped
+		case f.Stopped != nil:
+			return (*stoppedError)(f.Stopped)
 		case f.Stage == residency.Absent:
 			return noMember(g)
 		case f.Stage == residency.Stuck:
@@ -115,6 +117,7 @@ func (h *loader) loadedFor(ctx context.Context, g ident.GroupID, w residency.Wai
 // onMember runs f on the event loop of this node's member of a group, which it loads if necessary, and waits until f has returned. A
 // load that is stuck is abandoned. A simulator may call it anywhere.
 func (h *loader) onMember(g ident.GroupID, f func(*member)) (*member, error) {
+	h.loadStopped(g)
 	for {
 		loaded := make(chan error, 1)
 		if h.config.Manual && h.isChanging(g) { // only another goroutine can end its hold

@@ -56,7 +56,7 @@ func (h *Snapshots) OpenState(ctx context.Context, g ident.GroupID) (applier.Sta
 		}
 	}
 	if m == nil {
-		return applier.StateInfo{}, nil, noMember(g)
+		return applier.StateInfo{}, nil, h.loader.directory.absence(g)
 	}
 	ctx, cancel := m.applier.UntilStuck(ctx)
 	defer cancel()

@@ -66,12 +66,17 @@ func (i *Info) onlyDozes(before *Info) bool {
 
 // Info returns what this node's member of a group last published. It waits for nothing.
 func (h *Directory) Info(g ident.GroupID) (Info, bool) {
-	m, u := h.find(g)
+	v := h.members.View()
+	m, u := v.Find(g)
+	stopped := v.Stopped(g)
+	v.Close()
 	switch {
 	case m != nil:
 		return *m.info.Load(), true
 	case u != nil:
 		return h.infoOf(g, u), true
+	case stopped != nil:
+		return stoppedInfo(g, stopped), true
 	}
 	return Info{}, false
 }
@@ -100,7 +105,7 @@ func (h *Directory) reportUnloaded(g ident.GroupID, u *residency.Unloaded) {
 	}
 }
 
-// LoadedIf lists the members in memory for which keep returns true, by GroupID. The others have not failed, and those of a catalog are never among them.
+// LoadedIf lists the members in memory and the stopped ones for which keep returns true, by GroupID. The others have not failed, and those of a catalog are never among them.
 func (h *Directory) LoadedIf(keep func(*Info) bool) []Info { return h.infosIf(nil, keep) }
 
 // NotableIf is like LoadedIf, but also has the unloaded members that lead, or whose groups are closed.
@@ -114,6 +119,9 @@ func (h *Directory) infosIf(unloaded func(*residency.Common) bool, keep func(*In
 	groups := make([]ident.GroupID, 0, v.Counts().InMemory)
 	for _, m := range v.Loaded() {
 		groups = append(groups, m.spec.Group)
+	}
+	for g := range v.AllStopped() {
+		groups = append(groups, g)
 	}
 	if unloaded != nil {
 		v.EachUnloaded(func(g ident.GroupID, _ *residency.Numbers, c *residency.Common) {
@@ -148,6 +156,9 @@ func (h *Directory) Hosted() []Hosted {
 	v.EachUnloaded(func(g ident.GroupID, _ *residency.Numbers, c *residency.Common) {
 		all = append(all, Hosted{Group: g, Member: c.Member})
 	})
+	for g, s := range v.AllStopped() {
+		all = append(all, Hosted{Group: g, Member: s.Member})
+	}
 	v.Close()
 	for _, m := range loaded {
 		info := m.info.Load()
@@ -209,6 +220,9 @@ func (h *Directory) Status(ctx context.Context, g ident.GroupID) (Status, error)
 		}
 		return s, err
 	case m == nil:
+		if info, _ := h.Info(g); info.Failed != nil {
+			return Status{Info: info}, nil
+		}
 		return Status{}, noMember(g)
 	}
 	s, err := ask(ctx, m.loop, func() (Status, error) {
@@ -267,6 +281,10 @@ func (h *Directory) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Stat
 
 // Spec returns the description with which a hosted member was started.
 func (h *Directory) Spec(g ident.GroupID) (Spec, bool) {
+	if s := h.stopped(g); s != nil {
+		r, err := h.stoppedRecord(g, s)
+		return r.Spec, err == nil
+	}
 	m, u := h.find(g)
 	if m != nil {
 		return m.spec, true
@@ -285,7 +303,7 @@ func (h *Calls) Applied(g ident.GroupID) (index uint64, time int64, err error) {
 	case u != nil:
 		return u.Index, 0, nil
 	case m == nil:
-		return 0, 0, noMember(g)
+		return 0, 0, h.directory.absence(g)
 	}
 	err = m.applier.Read(func(s *rsm.State) error { index, time = s.Index, m.applier.Time(); return nil })
 	return index, time, err
@@ -299,7 +317,7 @@ func (h *Reports) Pending(g ident.GroupID, limit int) (applier.Pending, error) {
 	case u != nil:
 		return applier.Pending{Timers: int(u.Timers)}, nil
 	case m == nil:
-		return applier.Pending{}, noMember(g)
+		return applier.Pending{}, h.directory.absence(g)
 	}
 	return m.applier.Queries.Pending(limit)
 }

@@ -23,6 +23,7 @@ type Found[M any] struct {
 	Member       *M            // if it is InMemory
 	Stays        *Unloaded     // in the later stages
 	Call         watchdog.Call // if it is Stuck
+	Stopped      *Stopped      // may be set if it is Absent
 	WaitingBytes int           // of all Waiters
 }
 
@@ -41,6 +42,8 @@ func (t *Table[M]) Await(g ident.GroupID, w Waiter, admit func(Found[M]) error) 
 		f.Stage = Loading
 	case f.Stays != nil:
 		f.Stage = OnDisk
+	default:
+		f.Stopped = t.stopped[g]
 	}
 	if err = admit(f); err != nil || f.Stage == InMemory {
 		return f, false, err

@@ -36,7 +36,8 @@ type Table[M any] struct {
 	members      map[ident.GroupID]*M
 	left         int // how many have left that map since it was allocated
 	unloaded     unloadedTable
-	leaders      int // among those, see Common.Serves
+	stopped      map[ident.GroupID]*Stopped
+	leaders      int // among the unloaded, see Common.Serves
 	loading      map[ident.GroupID][]Waiter
 	stuck        map[ident.GroupID]*Load
 	waitingBytes int
@@ -93,12 +94,12 @@ func (v View[M]) EachUnloaded(f func(ident.GroupID, *Numbers, *Common)) {
 	}
 }
 
-// Counts counts members. Unloaded includes the next two.
+// Counts counts members. Unloaded includes the next two, and those that are Stopped.
 type Counts struct{ InMemory, Unloaded, UnloadedLeaders, Loading, WaitingBytes int }
 
 // Counts returns them.
 func (v View[M]) Counts() Counts {
-	return Counts{len(v.t.members), v.t.unloaded.count, v.t.leaders, len(v.t.loading), v.t.waitingBytes}
+	return Counts{len(v.t.members), v.t.unloaded.count + len(v.t.stopped), v.t.leaders, len(v.t.loading), v.t.waitingBytes}
 }
 
 // Member returns a member that is in memory, or nil.
@@ -112,12 +113,16 @@ func (t *Table[M]) Member(g ident.GroupID) *M {
 func (t *Table[M]) Add(g ident.GroupID, m *M) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed() || t.members[g] != nil || t.unloaded.row(g) != nil {
+	if !t.admits(g) {
 		return false
 	}
 	t.members[g] = m
 	t.listed(m, true)
 	return true
+}
+
+func (t *Table[M]) admits(g ident.GroupID) bool {
+	return !t.closed() && t.members[g] == nil && t.unloaded.row(g) == nil && t.stopped[g] == nil
 }
 
 // AddUnloaded adds one of the very many members that a start leaves on disk.
