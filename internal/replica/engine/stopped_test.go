@@ -19,6 +19,9 @@ func TestAMemberThatWasSetBackIsNotKeptInMemory(t *testing.T) {
 		t.Fatalf("%d members were marked: %v", marked, err)
 	}
 	h.boot()
+	if h.member(g1) != nil {
+		t.Fatal("it starts as a whole member")
+	}
 
 	b := binary.LittleEndian.AppendUint64(nil, uint64(g1))
 	h.Messages(8, 1, [][]byte{consensus.AppendMessage(b, &consensus.Message{Kind: consensus.MsgHeartbeat, From: 2, To: 1, Term: 5})}, nil)
