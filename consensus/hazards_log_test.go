@@ -165,8 +165,20 @@ func TestHazard20_NoLeaseAfterATransfer(t *testing.T) {
 	if err := s.TransferLeader(1); err != nil { // abort the transfer
 		t.Fatal(err)
 	}
-	if s.confirmBeat(1020, 1030); s.LeaseUntil() != 0 {
+	term := s.Term()
+	if err := s.Read(1); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range s.take() {
+		if m.Kind == MsgHeartbeat {
+			s.hear(Message{Kind: MsgHeartbeatReply, From: m.To, Term: term, Context: m.Context})
+		}
+	}
+	if s.LeaseUntil() != 0 {
 		t.Fatalf("lease until %d while the request to take over may be on its way", s.LeaseUntil())
+	}
+	if s.Tick(1020); s.Role() != Candidate || s.Term() != term+1 {
+		t.Fatalf("it is a %v of term %d, and needs a term after %d for its next lease", s.Role(), s.Term(), term)
 	}
 }
 

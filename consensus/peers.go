@@ -149,15 +149,20 @@ func (c *Core) answers(p *peer) bool {
 
 // quorumActive reports whether a quorum was heard since the last call.
 func (c *Core) quorumActive() bool {
-	heard := c.tally(func(p *peer) vote {
-		if c.answers(p) {
-			return voteYes
-		}
-		return voteNone
-	})
+	heard := c.quorumAnswers()
 	for i := range c.peers {
 		p := &c.peers[i]
 		p.activeBefore, p.active = p.active, false
 	}
-	return heard == quorum.Won
+	return heard
+}
+
+// quorumAnswers is quorumActive without starting a new period.
+func (c *Core) quorumAnswers() bool {
+	return c.tally(func(p *peer) vote {
+		if c.answers(p) {
+			return voteYes
+		}
+		return voteNone
+	}) == quorum.Won
 }

@@ -42,6 +42,10 @@ func (c *Core) tickLeader() {
 			return
 		}
 	}
+	if c.needsTermForLease() {
+		c.campaign(voteForced)
+		return
+	}
 	if c.transfer.target != 0 {
 		c.transfer.elapsed++
 		if c.transfer.elapsed >= c.cfg.ElectionTicks {

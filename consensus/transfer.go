@@ -10,7 +10,7 @@ type transfer struct {
 
 // TransferLeader asks a voter to take over as soon as it has the whole log. Meanwhile proposals are refused. The
 // transfer ends when this member no longer leads, or is aborted after one election timeout. A transfer to this member
-// itself aborts the transfer that is under way.
+// itself aborts the transfer that is under way. After an abort, a leader with leases may start a new term, to get its lease back.
 func (c *Core) TransferLeader(to MemberID) error {
 	switch {
 	case c.role != Leader:
@@ -50,6 +50,12 @@ func (c *Core) endTransfer() {
 	c.transfer = transfer{}
 	c.changed = true
 	c.leaveJoint() // not possible during a transfer
+}
+
+// needsTermForLease reports whether a leader should have itself elected again now. After a transfer that was aborted, it gets no lease for as long as
+// the target could still act on the request, which is until the term ends.
+func (c *Core) needsTermForLease() bool {
+	return c.lease.over && c.transfer.target == 0 && c.leaseNanos() > 0 && c.electable() && c.quorumAnswers()
 }
 
 // TransferTarget returns the member to which leadership is being transferred, 0 if there is no transfer.

@@ -5,7 +5,7 @@ const (
 	LinkOK         = "ok"
 	LinkRecovering = "recovering" // it works again, but calls and leaders avoid it until it has worked for a while
 	LinkSilent     = "silent"     // no heartbeats get through: a node is down or cut off, or the link has only just failed
-	LinkLossy      = "lossy"      // it loses packets
+	LinkLossy      = "lossy"      // it loses or delays packets
 	LinkBroken     = "broken"     // no heartbeats get through in one or both directions, although other nodes reach both ends
 )
 

@@ -52,7 +52,7 @@ func (in *Inspector) followText(c *catalog.Machine, g *catalog.Group) string {
 	case !slices.ContainsFunc(g.TargetNodes(), atHome):
 		return fmt.Sprintf("yes, %s; it should be led in zone %s, but has no member on an active node there", why, g.Home)
 	}
-	return fmt.Sprintf("yes, %s; it is led in zone %s, which created it or last made clearly the most calls", why, g.Home)
+	return fmt.Sprintf("yes, %s; its home is zone %s, which created it or last made clearly the most calls", why, g.Home)
 }
 
 // homeText says why a change brings a group's leader to its home. It is empty for other changes.

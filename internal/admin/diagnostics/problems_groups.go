@@ -83,6 +83,10 @@ func (in *Inspector) catalogProblem(voters []ident.NodeID, ns catalog.Names, tab
 		Kind: "catalog_no_leader", Thing: "catalog", Reason: "this node knows of no leader of the catalog; nothing can be added, moved or removed",
 		Remedy: "an election should fix this within seconds; if not, check the nodes that host it: " + strings.Join(ns.AllOf(voters), ", "),
 	}
+	if silent := in.onlyGossiping(voters); 2*len(silent) > len(voters) {
+		p.Reason += "; gossip hears these voters, but their heartbeats do not arrive: " + strings.Join(ns.AllOf(silent), ", ")
+		p.Remedy = "check that other nodes can connect to the listen address of node " + in.name()
+	}
 	var missing []ident.NodeID
 	for _, id := range voters {
 		// Just after the start, this node's copy of the catalog may be too old to say who is awaited.
@@ -117,7 +121,12 @@ func (in *Inspector) leaderlessProblem(g *catalog.Group, ns catalog.Names, table
 	if 2*len(missing) < members && 2*(len(failed)+len(missing)) >= members {
 		return withFailedMembers(g.Name, members, failed, missing)
 	}
-	return withoutLeader(g.Name, members, missing, noAnswer)
+	p := withoutLeader(g.Name, members, missing, noAnswer)
+	if len(missing) > 0 && 2*(len(missing)+len(noAnswer)) < members && in.hasBrokenLink(g, table) {
+		p.Reason = fmt.Sprintf("its members on %s are gone, and a link between the others is broken", strings.Join(missing, ", "))
+		p.Remedy = "fix the link, or bring " + strings.Join(missing, " or ") + " back"
+	}
+	return p
 }
 
 // fixFailed does not restart nodes together: their other groups need a majority.

@@ -48,7 +48,7 @@ func linkProblem(zones pair[string], links []pair[ident.NodeID], faulty faultyLi
 	}
 	which := first(named, maxLinksNamed)
 	if sum.State == view.LinkLossy {
-		p.Kind, p.Reason = "link_lossy", "the network loses packets between nodes "+which
+		p.Kind, p.Reason = "link_lossy", "the network loses or delays packets between nodes "+which
 		p.Remedy = "check the network between these nodes for congestion and faulty equipment"
 	} else {
 		p.Kind, p.Reason = "link_broken", "the network is broken between nodes "+which
@@ -127,4 +127,24 @@ func isolated(problems []view.Problem, node string, missing []string, voters int
 		Reason: fmt.Sprintf("it reaches no majority of the catalog's %s, so it may be cut off from a fleet that works; it does not reach %s", count(voters, "voter"), others),
 		Remedy: fmt.Sprintf("before you change anything, ask the other nodes (%s) too: fleetctl doctor. If those nodes are running, fix the network of node %s, and do not recover or forget anything", others, node),
 	})
+}
+
+// onlyGossiping returns those of some nodes that gossip hears, but whose heartbeats do not arrive.
+func (in *Inspector) onlyGossiping(nodes []ident.NodeID) []ident.NodeID {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id ident.NodeID) bool {
+		l, _ := in.Health.Links().To(id)
+		return !l.Silent || l.BadFor < silentAtBothEnds || !in.Peers.Hears(id)
+	})
+}
+
+// hasBrokenLink reports whether the link between any two members of a group is broken.
+func (in *Inspector) hasBrokenLink(g *catalog.Group, table leaderTable) bool {
+	for ends, l := range in.faultyLinks(table) {
+		_, one := catalog.MemberOn(g.Configured(), ends[0])
+		_, other := catalog.MemberOn(g.Configured(), ends[1])
+		if one && other && l.State == view.LinkBroken {
+			return true
+		}
+	}
+	return false
 }

@@ -2,7 +2,9 @@ package diagnostics
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -122,6 +124,9 @@ func (in *Inspector) unresponsiveProblem(id ident.NodeID, name string) view.Prob
 	if why := in.unconnected(id); why != nil {
 		p.Reason += ": " + firstLine(why.Error())
 		p.Remedy = "start the node if its process is down; otherwise fix the reported error"
+		if e, ok := errors.AsType[net.Error](why); ok && e.Timeout() { // the host of a process that has ended refuses connections
+			p.Remedy = "check the routes and firewalls between the other nodes and that address"
+		}
 	}
 	return p
 }
@@ -129,8 +134,15 @@ func (in *Inspector) unresponsiveProblem(id ident.NodeID, name string) view.Prob
 // maxWithoutUDP is the maximum number of nodes that a problem names.
 const maxWithoutUDP = 5
 
-// udpProblems describes a network that does not pass UDP packets between nodes.
+// udpProblems describes a network that does not pass UDP packets between nodes, or no gossip at all.
 func (in *Inspector) udpProblems() []view.Problem {
+	if nodes := in.Peers.WithoutGossip(); len(nodes) > 0 {
+		return []view.Problem{{
+			Kind: "gossip_blocked", Thing: in.name(),
+			Reason: "gossip does not hear these nodes, although they run and answer: " + first(in.names().AllOf(nodes), maxWithoutUDP) + "; a node that restarts may be unable to rejoin",
+			Remedy: "allow UDP and TCP between the gossip addresses of all nodes, and check that they share a gossip key; do not restart them before that",
+		}}
+	}
 	nodes := slices.DeleteFunc(in.Peers.Gossip.WithoutUDP(), func(id ident.NodeID) bool {
 		l, _ := in.Health.Links().To(id)
 		return l.IsBad() || l.Avoided // such a link loses TCP packets too, or has lately

@@ -14,6 +14,8 @@ func slowProblems(node, folder string, s liveness.Slowness) []view.Problem {
 	switch s.Cause {
 	case liveness.SlowDisk:
 		cause, remedy = "a sync of its log takes", "check for other programs that use the volume of "+folder+", for I/O throttling, and for errors in the kernel log"
+	case liveness.SlowNetwork:
+		cause, remedy = "most of its links lose or delay packets, and round trips take up to", "check the network of that node or its zone"
 	case liveness.SlowCPU:
 		cause, remedy = "its process keeps waiting for a CPU for", "raise its CPU quota, or move other work off its machine"
 	default:

@@ -122,32 +122,38 @@ func (s *Service) run(ctx context.Context) {
 }
 
 // nodes are those of the catalog in one round.
-type nodes map[ident.NodeID]*catalog.Node
+type nodes struct {
+	zones  map[ident.NodeID]string
+	active []ident.NodeID // sorted
+}
 
 func nodesOf(c *catalog.Machine) nodes {
-	all := make(nodes)
+	all := nodes{zones: make(map[ident.NodeID]string)}
 	for _, n := range c.Nodes() {
-		all[n.ID] = &n
+		if all.zones[n.ID] = n.Zone; n.State == placement.Active {
+			all.active = append(all.active, n.ID)
+		}
 	}
+	slices.Sort(all.active)
 	return all
 }
 
-func (all nodes) zone(id ident.NodeID) string {
-	if n := all[id]; n != nil {
-		return n.Zone
+func (all nodes) zone(id ident.NodeID) string { return all.zones[id] }
+
+// judge returns the node that decides the home of a group, 0 if there is none. All nodes must choose the same one, so that it sees the calls of all
+// zones. So the choice does not depend on which nodes are reachable. Nor does it depend on where the group is, because each move would lose the evidence.
+func (all nodes) judge(g *catalog.Group) ident.NodeID {
+	if len(all.active) == 0 {
+		return 0
 	}
-	return ""
+	return all.active[uint64(g.ID)%uint64(len(all.active))]
 }
 
-// judge returns the node that decides the home of a group, 0 if there is none. All nodes must choose the same one, so that it sees the calls
-// of all zones. That is why the choice depends only on the catalog, and not on which nodes are reachable.
-func (all nodes) judge(g *catalog.Group) ident.NodeID {
-	for _, id := range append([]ident.NodeID{g.Preferred}, g.TargetNodes()...) {
-		if n := all[id]; n != nil && n.State == placement.Active {
-			return id
-		}
-	}
-	return 0
+// isCooling reports whether a group has moved so recently that it needs stronger evidence. A new group has not moved yet, and it does not count if
+// the balancer has moved it within a zone.
+func (all nodes) isCooling(g *catalog.Group, now time.Time, cooldown time.Duration) bool {
+	withinZone := !g.Cause.ByOperator && g.Cause.From != 0 && all.zone(g.Cause.From) == all.zone(g.Cause.To)
+	return g.Epoch > 1 && !withinZone && now.Sub(time.Unix(0, g.Since)) < cooldown
 }
 
 // report sends the counts of a round to the judges. One that is lost is not repeated.
@@ -203,7 +209,7 @@ func (s *Service) newHomes(c *catalog.Machine, all nodes) (homes []catalog.Home)
 			delete(s.evidence, id)
 			continue
 		}
-		cooldown := g.Epoch > 1 && now.Sub(time.Unix(0, g.Since)) < limits.Cooldown // a new group has not moved yet
+		cooldown := all.isCooling(g, now, limits.Cooldown)
 		zone := e.judge(situation{home: g.Home, leader: all.zone(g.Preferred), cooldown: cooldown})
 		if zone != "" && !(cooldown && g.Cause.ByOperator) {
 			homes = append(homes, catalog.Home{Group: id, Was: g.Home, Zone: zone})
@@ -228,7 +234,7 @@ func (s *Service) sweep(ctx context.Context, c *catalog.Machine, all nodes) {
 		}
 	}
 	s.swept, s.untilSweep = rules, sweepRounds
-	if !s.propose(ctx, c, homes) || len(homes) > 0 { // leaders move now, so other groups may get this node as their judge
+	if !s.propose(ctx, c, homes) {
 		s.untilSweep = 0
 	}
 }

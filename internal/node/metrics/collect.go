@@ -133,11 +133,11 @@ func collectErase(e *erase.Eraser, to chan<- prometheus.Metric) {
 }
 
 var nodeSlow = describe("raftfleet_node_slow",
-	"1 while the node is kept from leading groups because it is much slower than its peers. The cause is disk or cpu.", "cause")
+	"1 while the node is kept from leading groups because it is much slower than its peers. The cause is disk, cpu or network.", "cause")
 
 func collectSlow(h *engine.Health, to chan<- prometheus.Metric) {
 	is := h.Slowness().Cause
-	for _, cause := range []liveness.SlowCause{liveness.SlowDisk, liveness.SlowCPU} {
+	for _, cause := range []liveness.SlowCause{liveness.SlowDisk, liveness.SlowCPU, liveness.SlowNetwork} {
 		value := 0.0
 		if cause == is {
 			value = 1

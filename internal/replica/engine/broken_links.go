@@ -35,6 +35,19 @@ func (h *Health) checkLinks(now int64, round *liveness.Round) {
 	}
 }
 
+// networkSlowness says whether the network makes this node slow, with the longest round trip of its lossy links.
+func (h *Health) networkSlowness() (s liveness.Slowness) {
+	if v := h.Links(); v.IsOutlier() {
+		s.Cause = liveness.SlowNetwork
+		for _, l := range v.All() {
+			if l.Lossy {
+				s.Own = max(s.Own, l.RoundTrip)
+			}
+		}
+	}
+	return s
+}
+
 // ReachesAll reports whether a node has no avoided link to any member of a group.
 func (h *Health) ReachesAll(node ident.NodeID, c *consensus.Configuration) bool {
 	v := h.Links()

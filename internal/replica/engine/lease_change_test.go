@@ -109,3 +109,21 @@ func TestHazard370_AMemberWithADamagedRecordOutlastsAnyPromise(t *testing.T) {
 		t.Error("it keeps the longest lease after a minute")
 	}
 }
+
+func TestALeaderGetsItsLeaseBackAfterAFailedTransfer(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, sumType)
+	c.add(g1, "sum", quietLease, 1, 2, 3)
+	c.command(g1, Proposal{Body: number(1)})
+	c.leaseGrant()
+	c.eventually("all members have the command", func() bool { return c.local(1, g1)+c.local(2, g1)+c.local(3, g1) == 3 })
+	leader := c.leader(g1)
+	target := leader%3 + 1
+	c.cutOff(target, true)
+	done := make(chan error, 1)
+	c.host(leader).Lifecycle.Transfer(g1, target, func(err error) { done <- err })
+	if err := <-done; !errors.Is(err, ErrTransferAborted) {
+		t.Fatalf("the transfer ends with %v", err)
+	}
+	c.leaseGrant()
+}

@@ -83,7 +83,7 @@ func (h *Health) judgeSpeed(now int64, peers []liveness.Vitals) (liveness.SlowCa
 		h.speed.Paused(now - at - int64(h.tick)) // after a pause, the heartbeat may run before the tick
 	}
 	was := h.Slowness().Cause
-	is, own := h.speed.Judge(sums, peers)
+	is, own := h.speed.Judge(sums, peers, h.networkSlowness())
 	switch {
 	case was == liveness.NotSlow && is.Cause != liveness.NotSlow:
 		h.log.Warn("this node is much slower than its peers, and hands over its leaderships", "cause", is.Cause.String(), "delay", is.Own, "peers", is.Peers)

@@ -29,10 +29,11 @@ type Peers struct {
 	// Started is when gossip started.
 	Started time.Time
 
-	started chan struct{} // closed by Start
-	mu      sync.Mutex
-	listed  map[ident.NodeID]entry
-	refused atomic.Pointer[refusals] // written under mu; nil until a process is refused
+	unvouched Gossip        // what gossip itself says
+	started   chan struct{} // closed by Start
+	mu        sync.Mutex
+	listed    map[ident.NodeID]entry
+	refused   atomic.Pointer[refusals] // written under mu; nil until a process is refused
 }
 
 // entry says since when gossip should hear a node of the catalog. That is measured with this node's own clock, since
@@ -53,6 +54,7 @@ func New(self ident.NodeID, c *catalog.Local, x scheduler.Exec) *Peers {
 
 // Start must be called once, when gossip has started.
 func (p *Peers) Start(g Gossip) {
+	p.unvouched = g
 	p.Gossip, p.Started = withoutRefused{withVouched{g, p.Links}, p}, p.Exec.Now()
 	close(p.started)
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 )
 
-// withVouched is gossip in which a node behind a broken link stays alive. Gossip would declare it dead again and again, and tell all other nodes so.
+// withVouched is gossip in which a node stays alive if its heartbeats show that it runs. That matters behind a broken link, where gossip would declare
+// it dead again and again, and if a firewall blocks only gossip.
 type withVouched struct {
 	Gossip
 	links *links.Table
@@ -16,13 +17,13 @@ type withVouched struct {
 
 func (g withVouched) Member(id ident.NodeID) (gossip.Member, bool) {
 	m, ok := g.Gossip.Member(id)
-	m.Alive = m.Alive || ok && !m.Left && g.links.View().Vouches(id)
+	m.Alive = m.Alive || ok && isVouched(m, g.links.View())
 	return m, ok
 }
 
 func (g withVouched) Members() []gossip.Member {
 	all, v := g.Gossip.Members(), g.links.View()
-	lost := func(m gossip.Member) bool { return !m.Alive && !m.Left && v.Vouches(m.Node) }
+	lost := func(m gossip.Member) bool { return !m.Alive && isVouched(m, v) }
 	if slices.ContainsFunc(all, lost) {
 		all = slices.Clone(all)
 		for i := range all {
@@ -30,4 +31,19 @@ func (g withVouched) Members() []gossip.Member {
 		}
 	}
 	return all
+}
+
+func isVouched(m gossip.Member, v *links.View) bool {
+	return !m.Left && (v.Vouches(m.Node) || v.Hears(m.Node, m.Boot))
+}
+
+// WithoutGossip returns the nodes that gossip has lost for a while, although the links to them work.
+func (p *Peers) WithoutGossip() (out []ident.NodeID) {
+	v := p.Links.View()
+	for _, m := range p.unvouched.Members() {
+		if l, _ := v.To(m.Node); !m.Alive && !m.Left && p.Exec.Now().Sub(m.Since) > HearWithin && v.Hears(m.Node, m.Boot) && l.Steady && !v.AvoidsAny(m.Node) {
+			out = append(out, m.Node)
+		}
+	}
+	return out
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
 // runDegraded ends all faults but one: as many nodes stay down as every group can spare,
@@ -71,7 +72,8 @@ const linksRecoverWithin = 9 * time.Minute
 // trustLinks reports whether the nodes have stopped blaming their links for the faults. Until then, a leader rightly hands over to a node that comes back.
 func (w *world) trustLinks() bool {
 	return !slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return n.host != nil && slices.ContainsFunc(n.host.Health.Links().All(), func(l links.Link) bool { return l.Lossy || l.Avoided })
+		return n.host != nil && (n.host.Health.Slowness().Cause == liveness.SlowNetwork ||
+			slices.ContainsFunc(n.host.Health.Links().All(), func(l links.Link) bool { return l.Lossy || l.Avoided }))
 	})
 }
 

@@ -89,3 +89,13 @@ func (r *report) about(node ident.NodeID) flags {
 	}
 	return 0
 }
+
+// count returns how many of the sender's links have a flag.
+func (r *report) count(is flags) (n int) {
+	for _, t := range r.troubles {
+		if t.is&is != 0 {
+			n++
+		}
+	}
+	return n
+}

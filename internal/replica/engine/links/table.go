@@ -41,6 +41,7 @@ type peer struct {
 	busyAt   int64 // when its process was last late
 	silent   bool
 	badSince int64 // 0 while the link is good
+	badAt    int64 // when it was last bad
 	mutualAt int64 // when both ends last heard each other
 	trips    roundTrips
 	damper
@@ -62,6 +63,8 @@ const (
 	busyFor  = 2 * time.Second
 	// A lossy link is often silent for a moment. It counts as lossy until the silence has lasted for maxLossyGap.
 	maxLossyGap = 4 * time.Second
+	// steadyAfter is longer than gossip needs to find a node again.
+	steadyAfter = 20 * time.Second
 	// maxRoundTrip leaves out what has waited in a connection during an outage.
 	maxRoundTrip = 5 * time.Second
 )
@@ -160,11 +163,12 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 			p.wary = 0 // the peer is down. If another node hears it first when it returns, that is no second break
 		}
 		p.pass(elapsed, bad && len(relays[node]) > 0)
-		v.links[i] = Link{Node: node, RoundTrip: p.trips.median(), Silent: p.silent, Unheard: !p.silent && p.says&silent != 0,
+		v.links[i] = Link{Node: node, Boot: p.boot, RoundTrip: p.trips.median(), Silent: p.silent, Unheard: !p.silent && p.says&silent != 0,
 			Lossy: now-p.mutualAt < int64(maxLossyGap) && (p.trips.lossy || p.says&lossy != 0), Avoided: p.avoided}
 		if bad {
-			v.links[i].BadFor = time.Duration(now - p.badSince)
+			p.badAt, v.links[i].BadFor = now, time.Duration(now-p.badSince)
 		}
+		v.links[i].Steady = now-p.badAt >= int64(steadyAfter)
 		relayed := bad || p.avoided || p.wary > 0
 		if relayed {
 			v.links[i].Relay = t.nearest(relays[node], node)
@@ -179,7 +183,29 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 	slices.SortStableFunc(t.troubles, func(a, b trouble) int { return int(b.is&avoided) - int(a.is&avoided) }) // a report may not have room for all
 	v.note(t.here, t.troubles)
 	v.sort()
+	v.outlier = t.isOutlier(v.links)
 	t.view.Store(v)
+}
+
+func (t *Table) isOutlier(links []Link) bool {
+	own, heard, better := 0, 0, 0
+	for _, l := range links {
+		if l.Lossy {
+			own++
+		}
+		if l.Lossy || !l.Silent {
+			heard++
+		}
+	}
+	if own < 2 || 2*own <= heard { // a single link has two ends
+		return false
+	}
+	for _, l := range links {
+		if l.Lossy && t.peers[l.Node].last.count(lossy) < own {
+			better++
+		}
+	}
+	return 2*better > own
 }
 
 func contains(sorted []ident.NodeID, node ident.NodeID) bool {

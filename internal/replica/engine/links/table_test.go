@@ -68,7 +68,7 @@ func (n *network) link(from, to ident.NodeID) Link {
 
 func TestHeartbeatsShowRoundTrips(t *testing.T) {
 	n := newNetwork()
-	if got, want := n.link(1, 3), (Link{Node: 3, RoundTrip: 40 * time.Millisecond}); got != want {
+	if got, want := n.link(1, 3), (Link{Node: 3, Boot: 1, RoundTrip: 40 * time.Millisecond}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }
@@ -243,6 +243,37 @@ func TestALongerRouteIsNoLoss(t *testing.T) {
 	for n := newNetwork(); n.now < time.Minute; {
 		if n.run(beat, func(from, to ident.NodeID) time.Duration { return whole(from, to) + 170*time.Millisecond }); n.link(1, 3).Lossy {
 			t.Fatalf("lossy after %v", n.now)
+		}
+	}
+}
+
+func TestVerySlowLinksAreBlamedOnTheNodeThatHasThemAll(t *testing.T) {
+	for name, c := range map[string]struct {
+		slow     func(from, to ident.NodeID) bool
+		outliers []ident.NodeID
+		relay    ident.NodeID
+	}{
+		"one link":  {func(from, to ident.NodeID) bool { return from+to == 4 }, nil, 2},
+		"one node":  {func(from, to ident.NodeID) bool { return from == 3 || to == 3 }, []ident.NodeID{3}, 0},
+		"all links": {func(from, to ident.NodeID) bool { return true }, nil, 0},
+	} {
+		n := newNetwork()
+		// The heartbeats of this network arrive within their round, so the delay is added to what they report.
+		for end := n.now + 10*time.Second; n.now < end; {
+			n.run(beat, whole)
+			for from := ident.NodeID(1); from <= 3; from++ {
+				for _, to := range othersOf(from) {
+					if trips := &n.tables[from].peers[to].trips; c.slow(from, to) {
+						for range trips.recent {
+							trips.add(700*time.Millisecond, true)
+						}
+					}
+				}
+			}
+		}
+		outliers := slices.DeleteFunc([]ident.NodeID{1, 2, 3}, func(node ident.NodeID) bool { return !n.tables[node].View().IsOutlier() })
+		if l := n.link(1, 3); !l.Lossy || l.Relay != c.relay || !slices.Equal(outliers, c.outliers) {
+			t.Errorf("%s: %+v, and the outliers are %v", name, l, outliers)
 		}
 	}
 }

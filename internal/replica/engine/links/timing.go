@@ -14,15 +14,18 @@ const (
 	lossyFrom, calmFor = 5, 75
 	// A process notices only afterwards that it was busy. So a stall counts once excusedWithin more heartbeats have come without that news.
 	excusedWithin = 3
+	// A link also counts as lossy while even its fastest recent heartbeat takes longer than tooSlow. No two places on earth are that far apart.
+	tooSlow = 500 * time.Millisecond
 )
 
 // roundTrips has the measurements of one link.
 type roundTrips struct {
-	recent [16]time.Duration // a ring
-	count  int
-	late   bool      // the last one was
-	stalls [2]uint64 // a bit for each of the last 128 that began a stall, the newest first
-	lossy  bool
+	recent   [16]time.Duration // a ring
+	count    int
+	late     bool      // the last one was
+	stalls   [2]uint64 // a bit for each of the last 128 that began a stall, the newest first
+	stalling bool
+	lossy    bool // it is stalling, or too slow
 }
 
 // add takes a measurement. If one of the nodes was busy, a delay does not count against the link.
@@ -38,10 +41,11 @@ func (r *roundTrips) add(took time.Duration, busy bool) {
 	r.recent[r.count%len(r.recent)], r.late = took, late
 	r.count++
 	if r.stalls[0] == 0 && bits.TrailingZeros64(r.stalls[1]) >= calmFor-64 {
-		r.stalls[1], r.lossy = 0, false
+		r.stalls[1], r.stalling = 0, false
 	} else if bits.OnesCount64(r.stalls[0]&^open)+bits.OnesCount64(r.stalls[1]) >= lossyFrom {
-		r.lossy = true
+		r.stalling = true
 	}
+	r.lossy = r.stalling || r.count >= len(r.recent) && slices.Min(r.known()) > tooSlow
 }
 
 func (r *roundTrips) known() []time.Duration { return r.recent[:min(r.count, len(r.recent))] }

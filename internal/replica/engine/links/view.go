@@ -11,11 +11,13 @@ import (
 // A Link is the state of the network between this node and a peer.
 type Link struct {
 	Node      ident.NodeID
+	Boot      uint64        // of the process that has sent the last heartbeat
 	RoundTrip time.Duration // the median of the last heartbeats; 0 if it is unknown, as for a node of release 5
 	Silent    bool          // this node does not hear the peer
 	Unheard   bool          // it does, but the peer does not hear this node
-	Lossy     bool          // many heartbeats are late, although neither node is busy
+	Lossy     bool          // many heartbeats are late, although neither node is busy, or all take very long
 	BadFor    time.Duration // since when one of those three has been true
+	Steady    bool          // none of them has been true for a while
 	// Avoided says that the link has been broken lately for some seconds, so leaders keep away from its ends.
 	Avoided bool
 	// Relay is the node that calls go through, or 0 if they go directly.
@@ -28,6 +30,7 @@ func (l Link) IsBad() bool { return l.Silent || l.Unheard || l.Lossy }
 // A View has the links at one moment. It never changes.
 type View struct {
 	links    []Link // by node
+	outlier  bool
 	troubled map[ident.NodeID]bool
 	avoided  map[ident.NodeID][]ident.NodeID // for each end of an avoided link, the other ends in ascending order
 }
@@ -80,6 +83,15 @@ func (v *View) Vouches(node ident.NodeID) bool {
 	l, known := v.To(node)
 	return known && (l.Relay != 0 || !l.Silent)
 }
+
+// Hears reports whether this node and a process exchange heartbeats.
+func (v *View) Hears(node ident.NodeID, boot uint64) bool {
+	l, _ := v.To(node)
+	return l.Boot == boot && l.RoundTrip != 0 && !l.Silent && !l.Unheard
+}
+
+// IsOutlier reports whether most links of this node are lossy, while its peers have fewer such links. Then the fault is probably at this end.
+func (v *View) IsOutlier() bool { return v.outlier }
 
 // AvoidedBy returns the other ends of a node's avoided links, in ascending order. The caller must not change them.
 func (v *View) AvoidedBy(node ident.NodeID) []ident.NodeID { return v.avoided[node] }

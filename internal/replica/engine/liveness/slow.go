@@ -13,9 +13,10 @@ import (
 type SlowCause uint8
 
 const (
-	NotSlow  SlowCause = iota
-	SlowDisk           // the syncs of its log take long
-	SlowCPU            // its process often has to wait for a CPU
+	NotSlow     SlowCause = iota
+	SlowDisk              // the syncs of its log take long
+	SlowCPU               // its process often has to wait for a CPU
+	SlowNetwork           // most of its links lose or delay packets
 )
 
 func (c SlowCause) String() string {
@@ -24,6 +25,8 @@ func (c SlowCause) String() string {
 		return "disk"
 	case SlowCPU:
 		return "cpu"
+	case SlowNetwork:
+		return "network"
 	}
 	return "none"
 }
@@ -137,10 +140,10 @@ type Speed struct {
 // Paused notes by how many ns a tick is late.
 func (s *Speed) Paused(delay int64) { s.pause.Store(max(s.pause.Load(), delay)) }
 
-// Judge measures this node, and compares it with the peers that are up. One goroutine calls it, with each heartbeat.
-func (s *Speed) Judge(sums Totals, peers []Vitals) (Slowness, Vitals) {
+// Judge measures this node, and compares it with the peers that are up. network is what its links say. One goroutine calls it, with each heartbeat.
+func (s *Speed) Judge(sums Totals, peers []Vitals, network Slowness) (Slowness, Vitals) {
 	own := s.meter.add(sums, time.Duration(s.pause.Swap(0)))
-	s.verdict = s.verdict.after(sums.At, compare(own, peers, s.verdict.Cause != NotSlow))
+	s.verdict = s.verdict.after(sums.At, cmp.Or(compare(own, peers, s.verdict.Cause != NotSlow), network))
 	is := s.verdict.Slowness
 	s.slowness.Store(&is)
 	return is, own
