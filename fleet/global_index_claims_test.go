@@ -2,6 +2,7 @@ package fleet_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -66,6 +67,32 @@ func TestAFunctionFindsNoKeyInAnIndexWithDuplicates(t *testing.T) {
 		})
 		if !errors.Is(err, group.ErrIndexNotReady) {
 			t.Fatalf("it finds %+v, %v", hit, err)
+		}
+	})
+}
+
+// The time of the bubble passes only while everything waits, so any delay here is a timeout or a pause.
+func TestAFunctionTakesAFreeKeyWithoutWaiting(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs().indexed()
+		r := clubRig{t, c, patiently(t), fleettest.Start(t, 3, c).Node(0)}
+		r.joins("a", clubMember{1, "ann", 1}, nil)
+		r.eventually("the index is ready", func() bool {
+			_, found, _ := c.byEmail.Get(r.ctx, r.via, "ann")
+			return found
+		})
+		for i := range 5 {
+			began, m := time.Now(), clubMember{2 + i, fmt.Sprint("new", i), 1}
+			_, err := group.Atomically(r.ctx, r.via, func(tx group.Caller) (group.None, error) {
+				if _, found, err := c.byEmail.Get(r.ctx, tx, m.Email); found || err != nil {
+					return group.None{}, err
+				}
+				return c.put.Call(r.ctx, tx, "a", m)
+			})
+			if took := time.Since(began); err != nil || took > 200*time.Millisecond {
+				t.Fatalf("insert %d has waited for %v: %v", i, took, err)
+			}
+			r.owns(m.Email, "a")
 		}
 	})
 }

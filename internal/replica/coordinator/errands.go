@@ -190,7 +190,7 @@ func (a *agent) lookAtLock(s *rsm.State, known []protocol.ID) {
 	if holder == (protocol.ID{}) {
 		return
 	}
-	if s.Summary().ReadsWait {
+	if s.Summary().ReadsWait && !transaction.Coordinates(&s.Ledger) { // reads also wait for a coordinator that has looked up keys
 		pause = inquireAfter
 	} else if holder.IsHold() {
 		pause = holdTime
