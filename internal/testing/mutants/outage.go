@@ -29,8 +29,8 @@ var outageMutants = []Mutant{
 		Why: noOutages, CaughtBy: flappingStory,
 	},
 	{
-		Name: "gossip-decides-who-is-behind-a-broken-link", Hazard: 365, File: "internal/replica/engine/links/view.go", Level: ByTest,
-		Old: "return known && (l.Relay != 0 || !l.Silent)", New: "return known && (l.Relay != 0 || !l.Silent) && false",
+		Name: "gossip-decides-who-is-behind-a-broken-link", Hazard: 365, File: "internal/routing/peers/vouched.go", Level: ByTest,
+		Old: "return !m.Left && (", New: "return false && (",
 		Why: noOutages, CaughtBy: deadLinkStory,
 	},
 }
