@@ -101,6 +101,9 @@ func TestOperatorsCommandsCrossABrokenLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustAdd(t, nodes[0], "g", 1, 1)
+		if err := nodes[0].TransferLeader(t.Context(), "g", "n1"); err != nil {
+			t.Fatal(err)
+		}
 		cutBetween(network, []int{0}, []int{2})
 		time.Sleep(10 * time.Second)
 		mustAdd(t, nodes[0], "g", 1, 2)
@@ -109,6 +112,24 @@ func TestOperatorsCommandsCrossABrokenLink(t *testing.T) {
 		}
 		if err := nodes[0].TransferLeader(t.Context(), "g", nodes[2].Name()); err == nil || !strings.Contains(err.Error(), "broken link") {
 			t.Errorf("a transfer to the other end: %v", err)
+		}
+		if x, err := nodes[0].Explain(t.Context(), "g"); err != nil || x.Leader != "n2" || !strings.Contains(x.Detained, "link") {
+			t.Errorf("the explanation is %+v, %v", x, err)
+		}
+	})
+}
+
+func TestTheOnlyRelayOfANodeMustNotStop(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, network *memnet.Network) {
+		nodes := startFleet(t, 6, 3)
+		cutBetween(network, []int{5}, []int{0, 1, 3, 4})
+		time.Sleep(10 * time.Second)
+		for _, name := range []string{"n1", "n3"} {
+			c, err := nodes[2].Check(t.Context(), name)
+			if isolates := len(c.Problems) == 1 && c.Problems[0].Thing == "n6" && c.Critical; err != nil || isolates != (name == "n3") {
+				t.Errorf("check of %s: %+v, %v", name, c, err)
+			}
 		}
 	})
 }
@@ -282,7 +303,7 @@ func TestHazard375_AMissedStepOfACARotationIsReported(t *testing.T) {
 		expect("")
 		set(0, next, old, next)
 		set(1, next, next, old)
-		expect("the certificate of nodes n1, n2 is not trusted by node n3")
+		expect("the certificates of nodes n1, n2 are not trusted by node n3")
 		set(2, old, old, next)
 		expect("")
 		set(0, next, next)

@@ -32,6 +32,8 @@ func explanationState(e *view.Explanation) (state, sentence string) {
 		return "waiting", fmt.Sprintf("group %s is to change next: %s", e.Group, e.Next)
 	case !slices.Equal(has, wants):
 		return "moving", fmt.Sprintf("group %s is on the move: see fleetctl balance moves", e.Group)
+	case e.Leader != "":
+		return "waiting", fmt.Sprintf("group %s is led by node %s instead of node %s: %s", e.Group, e.Leader, e.Preferred, e.Detained)
 	case e.Unmet != "":
 		return "short", fmt.Sprintf("group %s is where it can be: %s", e.Group, e.Unmet)
 	case len(e.Target) < e.Replicas:

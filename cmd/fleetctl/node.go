@@ -31,7 +31,9 @@ func newNodeCheck(a *app) *cobra.Command {
 				return err
 			}
 			err = a.printCheck(&c)
-			if len(c.Problems) > 0 {
+			if len(c.Problems) > 0 && c.Problems[0].Kind == view.ProblemIsolated {
+				err = failure(c.Problems[0].Reason, c.Problems[0].Remedy, httpapi.KindUnhealthy)
+			} else if len(c.Problems) > 0 {
 				err = failure(fmt.Sprintf("node %s could not reconnect after a restart: %s", c.Node, c.Problems[0].Reason), c.Problems[0].Remedy, httpapi.KindUnhealthy)
 			} else if c.Critical {
 				err = failure(fmt.Sprintf("%s would lose their quorum without node %s, or the last build that serves them", plural(c.AtRisk, "group"), c.Node),

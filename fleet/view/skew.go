@@ -82,6 +82,9 @@ type Explanation struct {
 	// Home is the zone in which the group is led because its callers are there. Follows says whether it follows them, and why.
 	Home    string `json:"home,omitempty"`
 	Follows string `json:"follows,omitempty"`
+	// Leader is the node that leads the group now, if that is not the preferred one. Detained says why the preferred one does not.
+	Leader   string `json:"leader,omitempty"`
+	Detained string `json:"detained,omitempty"`
 	// Unmet says which labels cannot be had, and why.
 	Unmet string `json:"unmet,omitempty"`
 	// Usage is set if the group is large or hot.

@@ -158,6 +158,7 @@ type NodeCheck struct {
 	// Unchecked counts objects that may have a state which only this node's build can serve, and that were not read to find out.
 	Unchecked int `json:"unchecked,omitempty"`
 	// Problems says why the node could not connect to some others after a restart: they do not trust its certificate, or it does not trust theirs.
+	// It also has a problem of the kind [ProblemIsolated] for each node that reaches the others only through this one.
 	Problems []Problem `json:"problems,omitempty" msgpack:",omitempty"`
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -44,6 +45,7 @@ func (in *Inspector) check(ctx context.Context, c *catalog.Machine, about api.Ab
 	for _, m := range in.Peers.Gossip.Members() {
 		q.answers[m.Node] = m.Alive && !slices.Contains(table.unresponsive, m.Node)
 	}
+	q.addIsolated()
 	if s, err := in.Directory.Status(ctx, in.Catalog.Group()); err == nil {
 		q.add(catalog.GroupName, table.failed(catalog.GroupName), late[in.Catalog.Group()], replicastatus.NodesOf(s.Core.Config.Voters), replicastatus.NodesOf(s.Core.Config.Outgoing))
 	}
@@ -90,6 +92,23 @@ func (in *Inspector) onlyThere(ctx context.Context, node ident.NodeID) (only eng
 	return only
 }
 
+// addIsolated adds the nodes whose only working link goes to the node that would stop.
+func (q *quorumCheck) addIsolated() {
+	if len(q.apart) == 0 || !q.answers[q.without] {
+		return
+	}
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(q.answers)), func(id ident.NodeID) bool { return id == q.without || !q.answers[id] })
+	for _, id := range others {
+		reaches := func(other ident.NodeID) bool { return other != id && q.apart[pairOf(id, other)] != hasBrokenLink }
+		if len(others) > 2 && !slices.ContainsFunc(others, reaches) { // if only two are left, their quorum tells more
+			q.result.Problems = append(q.result.Problems, view.Problem{
+				Kind: view.ProblemIsolated, Thing: q.names.Of(id), Remedy: "first fix the network of node " + q.names.Of(id),
+				Reason: fmt.Sprintf("node %s reaches the other nodes only through node %s", q.names.Of(id), q.result.Node),
+			})
+		}
+	}
+}
+
 func (q *quorumCheck) addOnlyThere(only engine.OnlyHere) {
 	listed := make(map[string]bool)
 	for _, g := range q.result.Groups {
@@ -133,11 +152,13 @@ func changingVoters(g *catalog.Group, r replicastatus.Report) [][]ident.NodeID {
 // apart says, for pairs of nodes, why a group cannot rely on their connection.
 type apart map[pair[ident.NodeID]]string
 
+const hasBrokenLink = "have a broken link"
+
 func findApart(faulty faultyLinks, refused distrust) apart {
 	a := make(apart)
 	for ends, l := range faulty {
 		if l.State == view.LinkBroken {
-			a[ends] = "have a broken link"
+			a[ends] = hasBrokenLink
 		}
 	}
 	for judge, others := range refused {

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
@@ -37,6 +38,9 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), Unmet: unmet(c, g), Usage: viewUsage(c.Usage().Of(g.ID), placement.Disk{}),
 		Cause: g.Cause.Kind.String(), Reason: causeText(c, g, ns), Since: time.Unix(0, g.Since).UTC(), Candidates: []view.Candidate{}}
 	v.Home, v.Follows = g.Home, in.followText(c, g)
+	if r, leads := in.Members.AskLeader(ctx, g); leads && g.Preferred != 0 && r.Leader != g.Preferred {
+		v.Leader, v.Detained = ns.Of(r.Leader), in.whyNotLeading(g)
+	}
 	if x.Target != nil {
 		v.Next = x.Target.Cause.Kind.String() + ": " + targetText(c, x.Target, ns)
 		v.Held = heldBack(planner.HolderOf(c, in.NodeLimits, in.Clock.Now(), in.Peers.Hears), g, x.Target.Cause.Kind, true)
@@ -47,6 +51,22 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 			Usage: viewUsage(n.Usage, n.Disk), Why: verdictText(c, &n, x.Target, g, ns)})
 	}
 	return v, nil
+}
+
+// whyNotLeading says why a group's preferred leader does not lead it.
+func (in *Inspector) whyNotLeading(g *catalog.Group) string {
+	links := in.Health.Links()
+	switch {
+	case !in.Peers.Hears(g.Preferred):
+		return "it is down or cut off"
+	case in.Health.DiskFull(g.Preferred):
+		return "its disk is full"
+	case in.Health.Slow(g.Preferred):
+		return "it is much slower than its peers"
+	case slices.ContainsFunc(g.ConfiguredNodes(), func(id ident.NodeID) bool { return links.Avoids(g.Preferred, id) }):
+		return "its link to another member is broken, or has been lately"
+	}
+	return "it takes over once its member has caught up and can serve the group, unless balancing is paused"
 }
 
 // unmet says which labels that a group asks for its nodes do not have, if no move can help. It is empty if all is as it should be.

@@ -70,11 +70,15 @@ func (d distrust) problems(ns catalog.Names) (out []view.Problem) {
 	}
 	for _, judges := range judgesOf {
 		refused := d[judges[0]]
-		trust := "add the CA that signed the certificate of " + names(refused) + " to the CA file of " + names(judges)
+		certificates, are := "certificate", "is"
+		if len(refused) > 1 {
+			certificates, are = "certificates", "are"
+		}
+		trust := "add the CA that signed the " + certificates + " of " + names(refused) + " to the CA file of " + names(judges)
 		replace := "give " + names(refused) + " a certificate from a CA that all nodes trust"
 		p := view.Problem{
 			Kind: "certificate", Thing: list(judges), Remedy: trust + ", or " + replace,
-			Reason: fmt.Sprintf("the certificate of %s is not trusted by %s; open connections still work, but no new one can be made", names(refused), names(judges)),
+			Reason: fmt.Sprintf("the %s of %s %s not trusted by %s; open connections still work, but no new one can be made", certificates, names(refused), are, names(judges)),
 		}
 		if len(refused) < len(judges) {
 			p.Thing, p.Remedy = list(refused), replace+", or "+trust
