@@ -102,7 +102,7 @@ func (r *rooms) apply(m group.Meta, s *roomState, v visit) {
 	f.result.Checked++
 	f.mayAct(v.Room, "applies a command")
 	if s.Group == 0 {
-		s.Group = mix(mix(v.Command, m.Index), uint64(m.Time.UnixNano()))
+		s.Group = mix(mix(mix(0, v.Command), m.Index), uint64(m.Time.UnixNano()))
 	}
 	s.Count++
 	at := roomPlace{s.Group, s.Count}
