@@ -3,6 +3,7 @@ package cache
 import (
 	"hash/maphash"
 	"math/bits"
+	"slices"
 	"sync/atomic"
 )
 
@@ -65,13 +66,14 @@ func (g *generation) add(e *entry) {
 
 func (g *generation) full() bool { return 2*g.count >= len(g.slots) }
 
-// grown returns a copy with twice the slots.
+// grown returns a copy with room for about as many routes again. It leaves out the names that have none, so groups that come and go do not add up.
 func (g *generation) grown() *generation {
-	larger := newGeneration(g.count)
-	for e := range g.all {
-		larger.add(e)
+	routes := slices.DeleteFunc(slices.Collect(g.all), func(e *entry) bool { return e.dropped })
+	next := newGeneration(len(routes) + len(routes)/2)
+	for _, e := range routes {
+		next.add(e)
 	}
-	return larger
+	return next
 }
 
 func (g *generation) all(yield func(*entry) bool) {

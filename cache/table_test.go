@@ -268,3 +268,16 @@ func BenchmarkFill(b *testing.B) {
 		filled(100_000)
 	}
 }
+
+func TestNamesWithoutARouteDoNotAddUp(t *testing.T) {
+	table, route := New(), Route{Group: 1, Leader: 1, Term: 1}
+	table.Put("stays", route)
+	for i := range 10_000 {
+		name := fmt.Sprint("cart-", i)
+		table.Put(name, route)
+		table.Drop(name, route)
+	}
+	if _, ok := table.Get("stays"); !ok || table.generations.Load().recent.count > 10 {
+		t.Errorf("the route is there: %t, among %d names", ok, table.generations.Load().recent.count)
+	}
+}

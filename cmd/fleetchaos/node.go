@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/daemon/builtin"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/storage/rollback"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -61,6 +62,7 @@ func runNode(args []string) error {
 		exec = scheduler.System // with any other, calls take paths that no user's program takes
 		c.Types = append(c.Types, shops, carts)
 		runtime.MemProfileRate = 64 << 10
+		catalog.GroupConfig.SnapshotLeast, catalog.GroupConfig.SnapshotFactor = 16<<10, 1 // only a snapshot shows its size
 		go publishVitals(c.DataDir, *vitalsEvery, c.Logger)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)

@@ -33,6 +33,8 @@ const (
 	// The first survivors nodes are never restarted, so that nothing hides what leaks in their processes.
 	survivors = 3
 	customers = 10
+	// leastSnapshots is how many sizes of the catalog a soak must see.
+	leastSnapshots = 4
 	// One in failOneIn visits of each kind may fail, because of the faults.
 	failOneIn = 20
 )
@@ -307,6 +309,8 @@ func (s *soak) judge() {
 			s.violation(fmt.Sprintf("%s keeps growing: the medians of the four quarters are %.1f %s", t.Name, levels(t.Values, 4, 0.5), t.Unit), "")
 		} else if len(t.Values) < leastSamples {
 			s.violation(fmt.Sprintf("%s has only %d samples, and a judgment needs %d", t.Name, len(t.Values), leastSamples), "")
+		} else if snapshots := len(slices.Compact(slices.Clone(t.Values))); t.gauge == catalogGauge && snapshots < leastSnapshots {
+			s.violation(fmt.Sprintf("the catalog has taken only %d snapshots, and a judgment needs %d", snapshots, leastSnapshots), "")
 		}
 	}
 }

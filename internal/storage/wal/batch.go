@@ -23,6 +23,7 @@ type Batch struct {
 	records []queued
 	sum     uint32
 	entries bool // holds entries, so it makes the log grow
+	copies  bool // holds copies from an old segment, which are far more records than usual
 	err     error
 
 	done    func(error)
@@ -101,13 +102,13 @@ func (b *Batch) Discard() {
 		b.records[i].ml = nil
 	}
 	b.records = b.records[:0]
-	if cap(b.records) > keptRecords {
+	if cap(b.records) > keptRecords || b.copies { // otherwise each of the free batches would grow to that size in the end
 		b.records = nil
 	}
 	b.log.chunks.giveBack(b)
 	l := b.log
 	b.log, b.done, b.err, b.outcome = nil, nil, nil, nil
-	b.sum, b.entries, b.at = 0, false, 0
+	b.sum, b.entries, b.copies, b.at = 0, false, false, 0
 	select {
 	case l.spareBatches <- b:
 	default:
@@ -209,7 +210,7 @@ func (b *Batch) move(ml *memberLog, entries []Entry, version uint32) {
 func (b *Batch) copied(q *queued, ml *memberLog, version uint32) {
 	ml.uses.Add(1)
 	b.log.members.unuse(q.ml)
-	q.ml, q.version = ml, version
+	q.ml, q.version, b.copies = ml, version, true
 }
 
 func (b *Batch) fail(err error) {
