@@ -124,6 +124,8 @@ func explainAttempt(op, group string, err error) error {
 		return &CallError{Op: op, Group: group, Outcome: NotProposed, Err: fmt.Errorf("%w: %w", err, ErrIndexNotReady)}
 	}
 	switch err := err.(type) {
+	case *txfunc.GivenTwice:
+		return &CallError{Op: op, Group: group, Outcome: Final, Err: fmt.Errorf("%w: %w", err, ErrDuplicate)}
 	case txfunc.Misuse:
 		return misuse(op, group, string(err))
 	case *txfunc.GaveUp:

@@ -1,6 +1,7 @@
 package txfunc
 
 import (
+	"fmt"
 	"context"
 	"errors"
 	"maps"
@@ -17,6 +18,13 @@ import (
 // ErrIndexBehind is returned for an object that cannot answer a lookup yet.
 var ErrIndexBehind = errors.New("an object has not indexed its rows yet")
 
+// GivenTwice is the error of a lookup whose key the function has put into several objects.
+type GivenTwice struct{ Index string }
+
+func (g *GivenTwice) Error() string {
+	return fmt.Sprintf("global index %q: the transaction has put the key into several objects", g.Index)
+}
+
 // LookUp makes a globalindex.Lookup a part of the attempt. of has the type of the objects, and no name.
 func (a *Attempt) LookUp(ctx context.Context, of Object, read globalindex.Read) ([]globalindex.Hit, error) {
 	if err := a.mu.LockWithin(ctx); err != nil {
@@ -31,6 +39,7 @@ func (a *Attempt) LookUp(ctx context.Context, of Object, read globalindex.Read) 
 		own = append(own, key.Name)
 	}
 	for asked := false; ; asked = true {
+		var found []globalindex.Hit
 		for _, of.Name = range own {
 			hits, err := a.probe(ctx, of, &read)
 			if len(hits) > 0 && !asked { // only the index knows whether it is ready, and whether other rows have the key too
@@ -39,9 +48,12 @@ func (a *Attempt) LookUp(ctx context.Context, of Object, read globalindex.Read) 
 			if err != nil {
 				return nil, err
 			}
-			if len(hits) > 0 {
-				return hits, nil
-			}
+			found = append(found, hits...)
+		}
+		if len(found) > 1 { // the claims of an object come only with the commit, so its commands do not notice the keys of the function's other objects
+			return nil, &GivenTwice{read.Shape.Name}
+		} else if len(found) == 1 {
+			return found, nil
 		}
 		read.Skip = a.objectsOf(of.Type)
 		hits, err := a.function.Fleet.LookUp(ctx, &read)
