@@ -14,7 +14,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
-	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -94,23 +93,22 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused 
 			Remedy: "a newer program set them: run it on every node, or set them anew"})
 	}
 	v.State, v.Why = balanceState(&v, r, helpless)
-	if v.State == view.BalanceHeld && len(r.Returned) > 0 {
-		later := onceTrusted(c.Nodes(), func(id ident.NodeID) bool { return slices.Contains(r.Returned, id) })
-		if planner.SafetyHold(c, later, r.Limits.SafetyHoldPercent, in.Peers.Hears) == "" {
-			v.State = view.BalanceWaiting
-			v.Why = fmt.Sprintf("these nodes are back, so the safety hold ends after trust_after (%s): %s", span(r.Limits.TrustAfter), first(v.Returned, maxReturned))
+	var back, gone []string
+	for _, node := range c.Nodes() {
+		if node.State == placement.Suspect && in.Peers.Hears(node.ID) {
+			back = append(back, ns.Of(node.ID))
+		} else if node.State == placement.Suspect {
+			gone = append(gone, ns.Of(node.ID))
 		}
+	}
+	if v.State == view.BalanceHeld && len(back) > 0 && planner.SafetyHold(c, onceTrusted(c.Nodes(), in.Peers.Hears), r.Limits.SafetyHoldPercent, in.Peers.Hears) == "" {
+		v.State = view.BalanceWaiting
+		v.Why = fmt.Sprintf("these nodes are back, so the safety hold ends after trust_after (%s): %s", span(r.Limits.TrustAfter), first(back, maxReturned))
 	}
 	refused.adviseUpgrade(v.Problems)
 	lacksQuorum := v.State == view.BalanceStuck && slices.ContainsFunc(r.Problems, func(p placement.Problem) bool { return p.Kind == placement.NoQuorum })
 	if len(refused) > 0 && (v.State == view.BalanceHeld || lacksQuorum) {
 		v.Why = refused[0].Error()
-	}
-	var gone []string
-	for _, node := range c.Nodes() {
-		if node.State == placement.Suspect && !slices.Contains(r.Returned, node.ID) {
-			gone = append(gone, ns.Of(node.ID))
-		}
 	}
 	if (v.State == view.BalanceDone || v.State == view.BalanceWaiting) && len(gone) > 0 {
 		v.Why += fmt.Sprintf("; gone for less than purge_after (%s), and not replaced yet: %s", span(r.Limits.PurgeAfter), first(gone, maxReturned))

@@ -43,6 +43,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 936046051},  // the messages of another group arrived while the check waited for a replica to miss its leader
 		{Groups, 489803618},  // an idle node did not notice that its log had failed, and stopped long after the faults had ended
 		{Groups, 356157072},  // delays had made a link lossy, and its leader rightly handed over to a node that came back
+		{Groups, 909280955},  // the last report of a former peer vouched for a node that was down
 		{Fleets, 909278672},  // the check gave two rooms that began at the same time the same identity
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {

@@ -63,6 +63,8 @@ const (
 	busyFor  = 2 * time.Second
 	// A lossy link is often silent for a moment. It counts as lossy until the silence has lasted for maxLossyGap.
 	maxLossyGap = 4 * time.Second
+	// A peer that no longer shares a group with this node may still answer, but sends no reports. Its last one counts for reportLasts.
+	reportLasts = 5 * time.Second
 	// steadyAfter is longer than gossip needs to find a node again.
 	steadyAfter = 20 * time.Second
 	// maxRoundTrip leaves out what has waited in a connection during an outage.
@@ -126,8 +128,8 @@ func (t *Table) isBad(p *peer) bool {
 	return p.silent || p.trips.lossy || p.says&(silent|lossy) != 0
 }
 
-// isGood reports whether a link can carry the calls of others.
-func (t *Table) isGood(p *peer) bool { return p.last.sent != 0 && !t.isBad(p) && !p.avoided }
+// isGood reports whether a link can carry the calls of others. One that is still avoided does, if no better one exists.
+func (t *Table) isGood(p *peer) bool { return p.last.sent != 0 && !t.isBad(p) }
 
 // Check judges the links, and publishes a View. Call it before each round of heartbeats, with all peers and the silent ones in ascending order.
 func (t *Table) Check(now int64, all, down []ident.NodeID) {
@@ -144,7 +146,10 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 			p = new(peer)
 			t.peers[node] = p
 		}
-		if p.silent = contains(down, node); !t.isBad(p) {
+		if p.silent = contains(down, node); !p.silent && now-p.lastAt > int64(reportLasts) {
+			p.last, p.says, p.trips = report{}, 0, roundTrips{}
+		}
+		if !t.isBad(p) {
 			p.badSince = 0
 		} else if p.badSince == 0 {
 			p.badSince = now
@@ -240,6 +245,10 @@ func (t *Table) relays(all []ident.NodeID) (by map[ident.NodeID][]ident.NodeID) 
 func (t *Table) nearest(relays []ident.NodeID, target ident.NodeID) ident.NodeID {
 	if len(relays) == 0 {
 		return 0
+	}
+	recovering := func(node ident.NodeID) bool { return t.peers[node].avoided || t.View().Avoids(node, target) }
+	if trusted := slices.DeleteFunc(slices.Clone(relays), recovering); len(trusted) > 0 {
+		relays = trusted
 	}
 	if was := t.View().Relay(target); slices.Contains(relays, was) {
 		return was

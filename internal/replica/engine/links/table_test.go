@@ -127,6 +127,29 @@ func TestASecondShortBreakIsAvoidedAtOnce(t *testing.T) {
 	}
 }
 
+func TestALinkThatIsStillAvoidedRelaysIfNoOtherCan(t *testing.T) {
+	n := newNetwork()
+	n.run(14*time.Second, without(2, 3))
+	n.run(3*time.Second, whole)
+	if n.run(3*time.Second, without(1, 3)); n.link(3, 1).Relay != 2 || n.link(1, 3).Relay != 2 {
+		t.Errorf("%+v and %+v", n.link(3, 1), n.link(1, 3))
+	}
+	if l := n.link(3, 2); !l.Avoided || l.Relay != 0 {
+		t.Errorf("the link that works again has a relay beyond the broken one: %+v", l)
+	}
+}
+
+func TestAnOldReportVouchesForNobody(t *testing.T) {
+	n := newNetwork()
+	n.run(6*time.Second, without(1, 3))
+	for end := n.now + reportLasts + time.Second; n.now < end; n.now += beat { // node 2 is heard, but sends no more reports
+		n.tables[1].Check(int64(n.now), othersOf(1), []ident.NodeID{3})
+	}
+	if v := n.tables[1].View(); v.Vouches(3) || v.Relay(3) != 0 {
+		t.Errorf("%+v", v)
+	}
+}
+
 func TestTheReturnOfANodeIsNoSecondBreak(t *testing.T) {
 	n := newNetwork()
 	n.run(3*time.Second, without(1, 3))
