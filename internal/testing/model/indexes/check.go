@@ -204,7 +204,11 @@ func (r *runner) mayMove(g *page, object, slot int) bool {
 		return true
 	}
 	return slices.ContainsFunc(r.versions[1:], func(v *version) bool {
-		old, now := v.parent.row(slot), v.rows[slot]
+		before := v.parent
+		for before != nil && v.change.call != nil && before.change.call == v.change.call { // nobody sees the steps within a transaction
+			before = before.parent
+		}
+		old, now := before.row(slot), v.rows[slot]
 		meanwhile := v.change.object == object && v.seen > g.from && v.change.began < g.to
 		return meanwhile && g.selects(old) && g.selects(now) && !slices.Equal(g.index.keysOf(old), g.index.keysOf(now))
 	})
