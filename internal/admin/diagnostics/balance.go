@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -22,7 +23,7 @@ import (
 
 func (in *Inspector) balance(ctx context.Context, c *catalog.Machine, about api.About) (view.Balance, error) {
 	if r := in.Reconciler.Report(); r != nil && in.Reconciler.Leads(in.Catalog.Group()) {
-		return in.viewBalance(c, r, in.refused()), nil
+		return in.viewBalance(c, r, in.refused(), in.Peers.Hears), nil
 	}
 	unknown := view.Balance{State: view.BalanceUnknown, Queue: []view.BalanceQueue{}, Holds: []view.BalanceHold{}, Problems: []view.Problem{}}
 	info, ok := in.Directory.Info(in.Catalog.Group())
@@ -45,10 +46,10 @@ func (in *Inspector) BalanceHere() ([]byte, error) {
 	if c == nil || r == nil {
 		return nil, fmt.Errorf("node %s plans no more: %w", in.name(), rpc.ErrNoLeader)
 	}
-	return msgpack.Marshal(in.viewBalance(c, r, in.refused()))
+	return msgpack.Marshal(in.viewBalance(c, r, in.refused(), in.Peers.Hears))
 }
 
-func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused refusals) view.Balance {
+func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused refusals, hears func(ident.NodeID) bool) view.Balance {
 	ns := catalog.NamesOf(c.Nodes())
 	v := view.Balance{Planner: ns.Of(in.ID), At: r.At.UTC(), SafetyHold: r.SafetyHold, Moving: r.Moving, MoveLimit: r.MoveLimit, Leading: r.Leading,
 		Left: r.Left, Done: r.Done, DoneIn: r.DoneWithin.Seconds(), Queue: []view.BalanceQueue{}, Holds: []view.BalanceHold{}, Problems: []view.Problem{}}
@@ -95,13 +96,13 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused 
 	v.State, v.Why = balanceState(&v, r, helpless)
 	var back, gone []string
 	for _, node := range c.Nodes() {
-		if node.State == placement.Suspect && in.Peers.Hears(node.ID) {
+		if node.State == placement.Suspect && hears(node.ID) {
 			back = append(back, ns.Of(node.ID))
 		} else if node.State == placement.Suspect {
 			gone = append(gone, ns.Of(node.ID))
 		}
 	}
-	if v.State == view.BalanceHeld && len(back) > 0 && planner.SafetyHold(c, onceTrusted(c.Nodes(), in.Peers.Hears), r.Limits.SafetyHoldPercent, in.Peers.Hears) == "" {
+	if v.State == view.BalanceHeld && len(back) > 0 && planner.SafetyHold(c, onceTrusted(c.Nodes(), hears), r.Limits.SafetyHoldPercent, hears) == "" {
 		v.State = view.BalanceWaiting
 		v.Why = fmt.Sprintf("these nodes are back, so the safety hold ends after trust_after (%s): %s", span(r.Limits.TrustAfter), first(back, maxReturned))
 	}

@@ -63,13 +63,25 @@ func TestHowBalancingStands(t *testing.T) {
 func TestABalancedFleetNamesItsLostNodes(t *testing.T) {
 	c := catalogOf(t, append(nodesIn(4), &catalog.SetNodeState{ID: 2, To: placement.Suspect})...)
 	r := &planner.Report{Limits: planner.Limits{PurgeAfter: 10 * time.Minute}}
-	if v := (&Inspector{}).viewBalance(c, r, nil); v.State != view.BalanceDone || !strings.HasSuffix(v.Why, "; gone for less than purge_after (10m), and not replaced yet: n2") {
+	hears := func(id ident.NodeID) bool { return id != 2 }
+	if v := (&Inspector{}).viewBalance(c, r, nil, hears); v.State != view.BalanceDone || !strings.HasSuffix(v.Why, "; gone for less than purge_after (10m), and not replaced yet: n2") {
 		t.Errorf("%s: %s", v.State, v.Why)
 	}
 	applyTo(t, c, &catalog.SetNodeState{ID: 3, To: placement.Suspect})
 	r.Returned = []ident.NodeID{3}
-	if v := (&Inspector{}).viewBalance(c, r, nil); v.State != view.BalanceWaiting || !strings.Contains(v.Why, "trust_after") || !strings.HasSuffix(v.Why, "not replaced yet: n2") {
+	if v := (&Inspector{}).viewBalance(c, r, nil, hears); v.State != view.BalanceWaiting || !strings.Contains(v.Why, "trust_after") || !strings.HasSuffix(v.Why, "not replaced yet: n2") {
 		t.Errorf("while it waits for another node: %s: %s", v.State, v.Why)
+	}
+}
+
+// Nodes that were only cut off do not register again, so the planner does not list them as returned.
+func TestNodesThatAreHeardAgainEndTheSafetyHold(t *testing.T) {
+	c := catalogOf(t, append(nodesIn(3), &catalog.SetNodeState{ID: 2, To: placement.Suspect}, &catalog.SetNodeState{ID: 3, To: placement.Suspect})...)
+	r := &planner.Report{SafetyHold: "2 of 3 nodes are gone", Limits: planner.Limits{SafetyHoldPercent: 20}}
+	for heard, want := range map[bool]string{true: view.BalanceWaiting, false: view.BalanceHeld} {
+		if v := (&Inspector{}).viewBalance(c, r, nil, func(id ident.NodeID) bool { return heard || id == 1 }); v.State != want {
+			t.Errorf("heard %t: %s: %s", heard, v.State, v.Why)
+		}
 	}
 }
 
@@ -81,11 +93,11 @@ func TestNoEndIsForetoldWhileNothingMayMove(t *testing.T) {
 	paused, held := report(), report()
 	paused.Pause, held.SafetyHold = &planner.Pause{By: "ana"}, "all 3 nodes of zone z1 are gone"
 	for _, r := range []*planner.Report{paused, held} {
-		if v := n.viewBalance(catalog.New(), r, nil); v.ETA != 0 || v.PerMinute != 0.5 {
+		if v := n.viewBalance(catalog.New(), r, nil, nil); v.ETA != 0 || v.PerMinute != 0.5 {
 			t.Errorf("%s: %s: it goes on for %v s at %v a minute", v.State, v.Why, v.ETA, v.PerMinute)
 		}
 	}
-	if v := n.viewBalance(catalog.New(), report(), nil); v.ETA != 12000 {
+	if v := n.viewBalance(catalog.New(), report(), nil, nil); v.ETA != 12000 {
 		t.Errorf("100 groups at one in two minutes take %v s", v.ETA)
 	}
 }
