@@ -1,9 +1,9 @@
 package txfunc
 
 import (
-	"fmt"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
