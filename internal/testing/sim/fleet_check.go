@@ -95,6 +95,11 @@ func (f *fleetRun) awaitNoProblems() (err error) {
 		}
 		f.runUntil(f.now+int64(time.Second), never)
 	}
+	// After delays, a node whose links were the worst is kept from leading for longer than that.
+	if !f.trustLinks() && f.runUntil(f.now+int64(linksRecoverWithin), f.trustLinks) {
+		f.result.Counts["waits for links to be trusted"]++
+		return f.through(f.machines, f.reportsNoProblem)
+	}
 	return err
 }
 
