@@ -16,7 +16,7 @@ var operationPages = part{
 			{path: "docs/operations/background-work.md"},
 			{path: "docs/operations/application-bugs.md"},
 			{path: "docs/operations/placement.md"},
-			{path: "docs/operations/capacity.md"},
+			{path: "docs/operations/regions.md"},
 			{path: "docs/alerts.md"},
 			{path: "docs/operations/console.md"},
 			{path: "docs/operations/inspect.md"},
@@ -48,6 +48,7 @@ var operationPages = part{
 				start: `printf 'channel,seq,author,text\nrust,1,bob,hello\nrust,2,eve,"one, two"\n' > posts.csv`,
 			},
 			{path: "docs/operations/undo.md"},
+			{path: "docs/operations/capacity.md"},
 		},
 		"loss": {{
 			path: "docs/operations/lost-nodes.md",
@@ -109,9 +110,6 @@ var operationPages = part{
 		"is run by the test of deploy/nginx": {"nginx -s reload"},
 		"needs a running systemd":            {"systemctl reload fleetd"},
 		"needs Kubernetes":                   {`files="ca.pem=secrets/ca.pem gossip.keys=secrets/gossip.keys admin.token=secrets/admin.token"`},
-		"tests or measures for minutes": {
-			"RAFTFLEET_INTEGRATION=1 RAFTFLEET_MORE=1 go test ./internal/testing/sim -run Hazard280_Zipf -v -timeout 30m",
-		},
 	},
 	elsewhere: []string{
 		"docs/operations/backup-s3.md", // see TestBackupsInS3
