@@ -1,10 +1,11 @@
 package documents
 
-// referencePages are the reference pages, the upgrade page and the changelog.
+// referencePages are the reference pages, the upgrade pages and the changelog.
 var referencePages = part{
 	machines: map[string][]page{
 		"reference": {
 			{path: "docs/releases.md", start: "nodes a b c; settled a b c"},
+			{path: "docs/older-releases.md"},
 			{path: "docs/reference/guarantees.md"},
 			{path: "docs/reference/limits.md"},
 		},
