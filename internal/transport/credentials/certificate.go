@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -172,6 +173,9 @@ func (c contents) load(f Files) (*loaded, error) {
 		l.public = &Public{Chain: pair.Certificate}
 		return l, nil
 	}
+	if endsInsideBlock(c.ca) { // a node that trusted only the first part of a bundle would refuse some of its peers
+		return nil, fmt.Errorf("%s ends in the middle of a certificate: copy the whole file again", f.CA)
+	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(c.ca) {
 		return nil, fmt.Errorf("there is no PEM certificate in %s", f.CA)
@@ -179,4 +183,15 @@ func (c contents) load(f Files) (*loaded, error) {
 	l.config.RootCAs, l.config.ClientCAs, l.config.ClientAuth = pool, pool, tls.RequireAndVerifyClientCert
 	l.valid, l.public = ValidityOf(&pair, pool), publicOf(&pair, c.ca, pool)
 	return l, nil
+}
+
+// endsInsideBlock reports whether a PEM block begins after the last complete one.
+func endsInsideBlock(text []byte) bool {
+	for {
+		block, rest := pem.Decode(text)
+		if block == nil {
+			return bytes.Contains(text, []byte("-----BEGIN"))
+		}
+		text = rest
+	}
 }
