@@ -38,7 +38,8 @@ var indexMutants = []Mutant{
 	foundInIndexes("claim-keeps-the-older-stamp", indexShard,
 		"e = old.Merged(e);", "e = old;", "calls"),
 	foundInIndexes("verdict-serves-later-items", "internal/replica/engine/claims.go",
-		"m.applier.Do(e.run)", "q.evaluation = nil\n\t\t\t\tif q.evaluate(m); q.evaluation != nil {\n\t\t\t\t\tq.evaluation.verdicts = e.verdicts\n\t\t\t\t}", "calls"),
+		"m.applier.Do(e.run)", "q.evaluation = nil\n\t\t\t\tif q.evaluate(m); q.evaluation != nil {\n\t\t\t\t\tq.evaluation.verdicts = e.verdicts\n\t\t\t\t}", "calls").
+		naming("./fleet -run ^TestAnOldRefusalDoesNotFailALaterCommand$"),
 	foundInIndexes("redo-does-not-reclaim", "internal/state/rsm/trial/claims.go",
 		"for _, c := range claims {", "for _, c := range claims[:0] {", "calls"),
 	foundInIndexes("miss-is-not-confirmed", "internal/replica/coordinator/holds.go",
