@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
 // checkWell checks what only shows when everything is well: what is left on disks and in
@@ -95,12 +96,27 @@ func (f *fleetRun) awaitNoProblems() (err error) {
 		}
 		f.runUntil(f.now+int64(time.Second), never)
 	}
-	// After delays, a node whose links were the worst is kept from leading for longer than that.
-	if !f.trustLinks() && f.runUntil(f.now+int64(linksRecoverWithin), f.trustLinks) {
-		f.result.Counts["waits for links to be trusted"]++
+	// After lost or delayed packets, a node whose links were the worst is kept from leading for longer than that. The cause must have ended by
+	// now, and the node gets exactly the time that it announces, once.
+	if left := f.networkProbation(); left > 0 && f.plan.Faults&(Drop|Delay) != 0 {
+		f.result.Counts["waits for a node that the network made slow"]++
+		f.runUntil(f.now+int64(left+left/100+time.Second), never) // clocks drift
 		return f.through(f.machines, f.reportsNoProblem)
 	}
 	return err
+}
+
+// networkProbation returns how much longer any node is kept from leading because of links that work again.
+func (f *fleetRun) networkProbation() (left time.Duration) {
+	for _, n := range f.nodes {
+		if n.host == nil {
+			continue
+		}
+		if s := n.host.Health.Slowness(); s.Cause == liveness.SlowNetwork {
+			left = max(left, s.WellIn)
+		}
+	}
+	return left
 }
 
 func (f *fleetRun) reportsNoProblem(ctx context.Context, _ *machine, api *fleet.Node) error {
