@@ -11,7 +11,6 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
-	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
@@ -55,7 +54,6 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 
 // whyNotLeading says why a group's preferred leader does not lead it.
 func (in *Inspector) whyNotLeading(g *catalog.Group) string {
-	links := in.Health.Links()
 	switch {
 	case !in.Peers.Hears(g.Preferred):
 		return "it is down or cut off"
@@ -63,7 +61,7 @@ func (in *Inspector) whyNotLeading(g *catalog.Group) string {
 		return "its disk is full"
 	case in.Health.Slow(g.Preferred):
 		return "it is much slower than its peers"
-	case slices.ContainsFunc(g.ConfiguredNodes(), func(id ident.NodeID) bool { return links.Avoids(g.Preferred, id) }):
+	case !in.Health.Links().ReachesAll(g.Preferred, g.ConfiguredNodes()):
 		return "its link to another member is broken, or has been lately"
 	}
 	return "it takes over once its member has caught up and can serve the group, unless balancing is paused"

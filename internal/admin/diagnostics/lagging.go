@@ -49,7 +49,7 @@ func laggingVoters(s *consensus.Status) lagging {
 // given node.
 func (in *Inspector) Lagging(ctx context.Context, with ident.NodeID) map[ident.GroupID]lagging {
 	all := make(map[ident.GroupID]lagging)
-	for _, info := range in.Directory.ActiveIf(leadsAwake) {
+	for _, info := range in.Directory.LeadingIf(isAwake) {
 		s, err := in.Directory.Status(ctx, info.Group)
 		if err != nil || s.Core.Role != consensus.Leader {
 			continue

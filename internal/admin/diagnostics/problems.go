@@ -163,9 +163,7 @@ func (in *Inspector) memberStateProblems(only string) (out []view.Problem) {
 			out = append(out, dividedProblem(info.Name, info.Divided))
 		}
 	}
-	unsaved := in.Directory.ActiveIf(func(info *engine.Info) bool {
-		return wanted(info) && info.Unsaved != "" && info.Role == consensus.Leader
-	})
+	unsaved := in.Directory.LeadingIf(func(info *engine.Info) bool { return wanted(info) && info.Unsaved != "" })
 	for _, info := range unsaved[:min(len(unsaved), maxProblems)] {
 		out = append(out, view.Problem{
 			Kind: "state_not_saved", Thing: info.Name, Reason: "it cannot take a snapshot, so its log keeps growing and it is missing from backups: " + firstLine(info.Unsaved),
@@ -195,7 +193,7 @@ func (in *Inspector) OwnProblems() []view.Problem {
 		})
 	}
 	out = append(out, in.memberProblems()...)
-	out = append(out, in.udpProblems()...)
+	out = append(out, in.gossipProblems()...)
 	out = append(out, in.indexProblems()...)
 	out = append(out, in.NodeProblems()...)
 	out = append(out, in.copyProblems()...)

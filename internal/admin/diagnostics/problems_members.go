@@ -81,7 +81,7 @@ func (in *Inspector) memberProblems() []view.Problem {
 func (in *Inspector) withProblems(ctx context.Context) map[ident.GroupID]consensus.Status {
 	found := make(map[ident.GroupID]consensus.Status)
 	asked := 0
-	for _, info := range in.Directory.ActiveIf(leadsAwake) {
+	for _, info := range in.Directory.LeadingIf(isAwake) {
 		if asked++; asked > maxSampled {
 			break
 		}
@@ -98,7 +98,7 @@ func (in *Inspector) withProblems(ctx context.Context) map[ident.GroupID]consens
 	return found
 }
 
-func leadsAwake(info *engine.Info) bool { return info.Role == consensus.Leader && !info.Asleep }
+func isAwake(info *engine.Info) bool { return !info.Asleep }
 
 // staysSilent reports whether a member had not answered for an election timeout at either check. While groups begin, move or elect leaders,
 // each check finds others that have only just started, and on a busy machine their first answer takes a while.

@@ -134,8 +134,8 @@ func (in *Inspector) unresponsiveProblem(id ident.NodeID, name string) view.Prob
 // maxWithoutUDP is the maximum number of nodes that a problem names.
 const maxWithoutUDP = 5
 
-// udpProblems describes a network that does not pass UDP packets between nodes, or no gossip at all.
-func (in *Inspector) udpProblems() []view.Problem {
+// gossipProblems describes a network that does not pass UDP packets between nodes, or no gossip at all.
+func (in *Inspector) gossipProblems() []view.Problem {
 	if nodes := in.Peers.WithoutGossip(); len(nodes) > 0 {
 		return []view.Problem{{
 			Kind: "gossip_blocked", Thing: in.name(),

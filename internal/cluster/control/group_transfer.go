@@ -58,9 +58,7 @@ func (ctl *Balancing) serveTransfer(ctx context.Context, r transferRequest) erro
 // wouldLeaveLink reports whether a node does not reach all members of a group, although another member does.
 func (ctl *Balancing) wouldLeaveLink(g *catalog.Group, node ident.NodeID) bool {
 	links, members := ctl.Health.Links(), g.TargetNodes()
-	reachesAll := func(from ident.NodeID) bool {
-		return !slices.ContainsFunc(members, func(to ident.NodeID) bool { return links.Avoids(from, to) })
-	}
+	reachesAll := func(from ident.NodeID) bool { return links.ReachesAll(from, members) }
 	return !reachesAll(node) && slices.ContainsFunc(members, reachesAll)
 }
 

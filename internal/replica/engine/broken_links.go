@@ -35,15 +35,10 @@ func (h *Health) checkLinks(now int64, round *liveness.Round) {
 	}
 }
 
-// networkSlowness says whether the network makes this node slow, with the longest round trip of its lossy links.
+// networkSlowness says whether the network makes this node slow.
 func (h *Health) networkSlowness() (s liveness.Slowness) {
-	if v := h.Links(); v.IsOutlier() {
+	if h.Links().IsOutlier() {
 		s.Cause = liveness.SlowNetwork
-		for _, l := range v.All() {
-			if l.Lossy {
-				s.Own = max(s.Own, l.RoundTrip)
-			}
-		}
 	}
 	return s
 }

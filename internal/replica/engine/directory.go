@@ -70,7 +70,7 @@ func (r *roster) count() (leaders, awake int) {
 }
 
 // ActiveIf is like LoadedIf, but leaves out the members that sleep, unless they have failed or differ from others. Its work does not depend on
-// their number.
+// their number, but it visits every stopped member.
 func (h *Directory) ActiveIf(keep func(*Info) bool) (out []Info) {
 	var info Info
 	v := h.members.View() // before the roster, to which a stopped member may pass
@@ -79,17 +79,35 @@ func (h *Directory) ActiveIf(keep func(*Info) bool) (out []Info) {
 			out = append(out, info)
 		}
 	}
-	r := &h.roster
-	r.mu.Lock()
+	h.roster.mu.Lock()
 	v.Close()
+	out = h.roster.appendIf(out, keep)
+	h.roster.mu.Unlock()
+	return sortedByGroup(out)
+}
+
+// LeadingIf is ActiveIf for the members that lead. It does not visit stopped members, which are all members after a damaged log, so it is
+// cheap enough for each heartbeat.
+func (h *Directory) LeadingIf(keep func(*Info) bool) []Info {
+	h.roster.mu.Lock()
+	out := h.roster.appendIf(nil, func(info *Info) bool { return info.Role == consensus.Leader && keep(info) })
+	h.roster.mu.Unlock()
+	return sortedByGroup(out)
+}
+
+// appendIf needs the roster's lock.
+func (r *roster) appendIf(out []Info, keep func(*Info) bool) []Info {
 	for _, m := range r.active {
 		if info := m.info.Load(); keep(info) {
 			out = append(out, *info)
 		}
 	}
-	r.mu.Unlock()
-	slices.SortFunc(out, func(a, b Info) int { return cmp.Compare(a.Group, b.Group) })
 	return out
+}
+
+func sortedByGroup(all []Info) []Info {
+	slices.SortFunc(all, func(a, b Info) int { return cmp.Compare(a.Group, b.Group) })
+	return all
 }
 
 // LogEnd says how far the log of a member goes: the index of its last entry, and that of the newest configuration in it.

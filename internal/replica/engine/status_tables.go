@@ -93,7 +93,7 @@ func (h *Reports) readTables(members []*member, patience time.Duration, f func(*
 // TableFindings returns those of the groups that are led here, by group. It loads none, and its work does not grow with those that sleep.
 func (h *Reports) TableFindings() (all []trouble.Finding) {
 	var awake []*member
-	for _, info := range h.directory.ActiveIf(func(info *Info) bool { return info.Role == consensus.Leader }) {
+	for _, info := range h.directory.LeadingIf(func(*Info) bool { return true }) {
 		if m := h.member(info.Group); m != nil {
 			awake = append(awake, m)
 		}

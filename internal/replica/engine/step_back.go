@@ -65,7 +65,7 @@ func (h *Lifecycle) successors(full bool) map[ident.NodeID]bool {
 
 // eachAwakeLeader is like eachMember. Its work does not depend on the number of members that sleep.
 func (h *Lifecycle) eachAwakeLeader(f func(*member)) {
-	for _, info := range h.directory.ActiveIf(func(i *Info) bool { return i.Role == consensus.Leader && !i.Asleep && !i.OnlyVoter }) {
+	for _, info := range h.directory.LeadingIf(func(i *Info) bool { return !i.Asleep && !i.OnlyVoter }) {
 		if m := h.member(info.Group); m != nil {
 			m.whileRunning(func() { f(m) })
 		}

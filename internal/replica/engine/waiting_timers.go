@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
@@ -136,7 +135,7 @@ func (h *Reports) LateTimers() (all []trouble.LateTimer) {
 		}
 	}
 	now := h.clock.Now().UnixNano()
-	for _, info := range h.directory.ActiveIf(func(info *Info) bool { return info.Role == consensus.Leader && info.Sealed == 0 }) {
+	for _, info := range h.directory.LeadingIf(func(info *Info) bool { return info.Sealed == 0 }) {
 		m := h.member(info.Group)
 		if m == nil || m.applier.Ledger().Dormant {
 			continue

@@ -101,3 +101,8 @@ func (v *View) AvoidsAny(node ident.NodeID) bool { return len(v.avoided[node]) >
 
 // Avoids reports whether the link between any two nodes is avoided.
 func (v *View) Avoids(a, b ident.NodeID) bool { return contains(v.avoided[a], b) }
+
+// ReachesAll reports whether a node has no avoided link to any of some other nodes.
+func (v *View) ReachesAll(node ident.NodeID, others []ident.NodeID) bool {
+	return !slices.ContainsFunc(others, func(other ident.NodeID) bool { return v.Avoids(node, other) })
+}

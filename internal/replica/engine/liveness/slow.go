@@ -34,7 +34,7 @@ func (c SlowCause) String() string {
 // Slowness is what a node knows of its own speed. The zero value means that it is not slow.
 type Slowness struct {
 	Cause SlowCause
-	// Own and Peers are the delay of this node and the median of its peers, when it was last seen to be slow.
+	// Own and Peers are the delay of this node and the median of its peers, when it was last seen to be slow. They are 0 for SlowNetwork.
 	Own, Peers time.Duration
 	// WellIn is how much longer the node must stay fast until it leads again. It is 0 while the cause lasts.
 	WellIn time.Duration
