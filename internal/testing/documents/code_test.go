@@ -22,6 +22,9 @@ const modulePath = "github.com/raftfleet/raftfleet/"
 // leftOut has what the Go code in a document uses and does not declare. A document that is not listed leaves nothing out.
 var leftOut = map[string]string{}
 
+// tutorialPages are the parts of the tutorial, in order. TestTutorial builds and runs their code.
+var tutorialPages = []string{"docs/learn/tutorial.md", "docs/learn/tutorial-operate.md"}
+
 // importable are the packages that a block may use without importing them.
 var importable = []string{
 	"context", "errors", "fmt", "log", "maps", "math", "net/http", "os", "path/filepath", "slices", "strings", "testing", "time",
@@ -45,7 +48,7 @@ func TestGoCode(t *testing.T) {
 	imports := make(map[string]bool)
 	for path, text := range Read(t, root) {
 		name := strings.TrimPrefix(path, root+"/")
-		if name == "docs/learn/tutorial.md" { // its own test builds and runs it
+		if slices.Contains(tutorialPages, name) {
 			continue
 		}
 		for _, code := range goFiles(text, leftOut[name]) {

@@ -33,9 +33,7 @@ var guidePages = part{
 	},
 	notRun: map[string][]string{
 		"only names a command, or leaves something to fill in": {
-			"fleetctl group recover", "fleetctl group rm", "fleetctl group rm --force", "fleetctl group rows", "fleetctl group show",
-			"fleetctl node check", "fleetctl node show",
-			"fleetctl effect cancel", "fleetctl message cancel FROM TO", "fleetctl timer cancel GROUP OPERATION",
+			"fleetctl group rm --force", "fleetctl group rows", "fleetctl node check",
 			"go mod edit -replace github.com/raftfleet/raftfleet=PATH/TO/CLONE", "go mod tidy",
 		},
 		"calls a type that the reader has written": {

@@ -38,8 +38,9 @@ var learnPages = part{
 		},
 	},
 	elsewhere: []string{
-		"docs/learn/tutorial.md", // see TestTutorial
-		"docs/performance.md",    // measures for an hour; cmd/fleetbench checks the flags
-		"ARCHITECTURE.md",        // names commands, and tells nobody to run them
+		"docs/learn/tutorial.md",         // see TestTutorial
+		"docs/learn/tutorial-operate.md", // likewise
+		"docs/performance.md",            // measures for an hour; cmd/fleetbench checks the flags
+		"ARCHITECTURE.md",                // names commands, and tells nobody to run them
 	},
 }

@@ -71,11 +71,15 @@ func onScreen(out string) string {
 func TestTutorial(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(root, "docs", "learn", "tutorial.md"))
-	if err != nil {
-		t.Fatal(err)
+	var pages strings.Builder
+	for _, name := range tutorialPages {
+		page, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages.Write(page)
 	}
-	script, steps := tutorialScript(t, string(page))
+	script, steps := tutorialScript(t, pages.String())
 	// fleetctl and curl print something else on a terminal than into a pipe, so script(1) provides a terminal.
 	out := onScreen(onMachine(t, readersHome+"cat > steps <<'STEPS'\n"+script+"STEPS\n"+
 		"script -qc 'stty cols 120; bash steps' /dev/null\ntail -n 20 tasks/n?.log"))
