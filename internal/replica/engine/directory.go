@@ -163,10 +163,7 @@ func (h *Directory) Usage(least traffic.Heavy) (u traffic.Usage) {
 	if space, err := h.wal.Space(); err == nil {
 		u.Disk, u.Free = space.Total, space.Free
 	}
-	rows := make(map[store.Key]int64) // read before the view, which holds up loads
-	for _, k := range h.disk.Rows.Members() {
-		rows[k] = h.rowBytes(k.Group, k.Member)
-	}
+	rows := h.allRowBytes()
 	u.RowReserve, u.HasRows, u.RefusesMoves = rowstore.Reserve(u.Disk), len(rows) > 0, h.disk.Rows.RefusesMoves()
 	v := h.members.View()
 	loaded := v.Loaded()

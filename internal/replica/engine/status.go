@@ -341,11 +341,13 @@ func (h *Reports) LoadPending(ctx context.Context, g ident.GroupID, limit int) (
 func (h *Reports) Busiest(order traffic.LoadOrder, limit int, listed func(ident.GroupID) bool) traffic.Busiest {
 	var out traffic.Busiest
 	var led []traffic.GroupLoad
+	rows := h.allRowBytes()
 	v := h.members.View()
 	loaded := v.Loaded()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
 		if c.Serves() {
-			led = append(led, traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: n.Size, Timers: int64(n.Timers)}})
+			size := n.Size + rows[store.Key{Group: g, Member: c.Member}]
+			led = append(led, traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: size, Timers: int64(n.Timers)}})
 		}
 	})
 	v.Close()
