@@ -105,7 +105,7 @@ func newBackupCreate(a *app) *cobra.Command {
 		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in, file := a.storage(cmd.Context()), args[0]
-			base, err := listOf(in, since)
+			base, err := listOf(in, since, cmd.Flags().Changed("recipients"))
 			if err != nil {
 				return err
 			}
@@ -201,7 +201,7 @@ func (a *app) unconfirmedByEvents(id string, events []view.Event, unread error) 
 }
 
 // listOf returns a function that opens what the node needs to know of an earlier backup, or nil without one.
-func listOf(in *storage, path string) (func() io.ReadCloser, error) {
+func listOf(in *storage, path string, encrypts bool) (func() io.ReadCloser, error) {
 	if path == "" {
 		return nil, nil
 	}
@@ -217,6 +217,9 @@ func listOf(in *storage, path string) (func() io.ReadCloser, error) {
 	head, entries, err := backup.ReadBase(f)
 	if err != nil {
 		return nil, in.suggestOlder(failure(fmt.Sprintf("--since %s: %v", path, err), "make a full backup, without --since", httpapi.KindUnhealthy))
+	}
+	if head.Encrypted && !encrypts {
+		fmt.Fprintln(in.app.errs, "warning: the earlier backup is encrypted, but this one will not be: give --recipients again to encrypt it")
 	}
 	return func() io.ReadCloser {
 		list, to := io.Pipe()

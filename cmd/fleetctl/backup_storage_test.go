@@ -38,6 +38,7 @@ func (s *stand) encryptedChain(folder string) string {
 	s.node.Do(func(n *admintest.Node) { n.Groups[1].Commit++ })
 	s.backup(0, "1 group did not change", "create", tuesday, "--since", monday, "--recipients", public)
 	s.backup(0, " bytes were written", "create", "-", "--since", tuesday)
+	s.backup(0, "this one will not be", "create", "-", "--since", tuesday)
 	s.backup(0, "orders", "inspect", tuesday)
 	s.backup(0, "only its checksums", "verify", tuesday)
 	s.backup(0, tuesday+" and "+monday, "verify", tuesday, "--identity", private)

@@ -103,6 +103,7 @@ func ReadBase(from io.Reader) (Head, []Entry, error) {
 		return Head{}, nil, err
 	}
 	entries, err := r.base()
+	r.Head.Encrypted = r.format == formatEncrypted
 	return r.Head, entries, err
 }
 

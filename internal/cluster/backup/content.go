@@ -50,6 +50,8 @@ type Head struct {
 
 	// Verdict is stored at the end of the backup, so a reader sets it only there.
 	Verdict Verdict `json:"-"`
+	// Encrypted follows from the format, and only ReadBase sets it.
+	Encrypted bool `json:"-"`
 }
 
 // FollowRule is a catalog.FollowRule.
