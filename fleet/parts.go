@@ -122,7 +122,7 @@ func (n *Node) tie() {
 	n.control.Groups.Indexes = n.indexes
 	// The wire needs its handler when it is created, and most parts need the wire.
 	n.server.Parts = serve.Parts{
-		Deliver: n.host.Messages, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock,
+		Deliver: n.host.Messages, Outdated: n.host.Obsolete, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock,
 		Catalog: n.catalog, Router: n.router, Detours: n.wire, Members: n.members, Control: n.control, Reconciler: n.reconciler,
 		Bootstrap: n.bootstrap, Homes: n.homes, Scrubber: n.scrubber, Eraser: n.eraser, Inspector: n.inspector, Scanner: n.scanner, Indexes: n.indexes, Questions: n.questions,
 	}

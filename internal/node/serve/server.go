@@ -42,6 +42,7 @@ type Server struct {
 // Parts are the parts of a node that answer requests.
 type Parts struct {
 	Deliver    func(from ident.NodeID, boot uint64, bodies [][]byte, memory *bufpool.Buffer) // engine.Host.Messages
+	Outdated   func(msg []byte) bool                                                         // engine.Host.Obsolete
 	Calls      *engine.Calls
 	Snapshots  *engine.Snapshots
 	Reports    *engine.Reports
@@ -68,6 +69,9 @@ func (s *Server) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memor
 	s.Control.Cuts.Heard(from, boot)
 	s.Deliver(from, boot, bodies, memory)
 }
+
+// Obsolete implements wire.Pruner.
+func (s *Server) Obsolete(msg []byte) bool { return s.Outdated(msg) }
 
 // Heartbeat implements wire.Handler.
 func (s *Server) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {

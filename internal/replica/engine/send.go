@@ -53,6 +53,24 @@ func fromLeader(b []byte) bool {
 	return len(b) > messageHeader && keepsLeadership(consensus.MessageKind(b[messageHeader]))
 }
 
+// Obsolete reports whether a message that this node has queued is an append of an earlier term than its member has now. The next
+// leader sends those entries itself. Any goroutine may call it.
+func (h *Host) Obsolete(b []byte) bool {
+	if len(b) <= messageHeader || consensus.MessageKind(b[messageHeader]) != consensus.MsgAppend {
+		return false
+	}
+	m := h.member(ident.GroupID(binary.LittleEndian.Uint64(b)))
+	if m == nil {
+		return false
+	}
+	info := m.info.Load()
+	if info.Role == consensus.Leader { // the common case needs no decoding
+		return false
+	}
+	msg, err := consensus.DecodeMessage(b[messageHeader:])
+	return err == nil && msg.Term < info.Term // info can be older than the message, so the role alone does not tell
+}
+
 // sortedMessages has memory for received messages, by event loop.
 var sortedMessages = sync.Pool{New: func() any { return new([][]inMessage) }}
 

@@ -48,7 +48,7 @@ func (t *Transport) receiveCalls(conn net.Conn, h hello) error {
 	wrote := make(chan struct{})
 	go func() {
 		defer close(wrote)
-		w := boxWriter{box: &c.out, conn: conn, timeout: t.silence()}
+		w := boxWriter{box: &c.out, conn: conn, timeout: t.cfg.stall}
 		if w.run(t.cfg.keepAlive, false, stop) != nil {
 			conn.Close() // ends the reader
 		}

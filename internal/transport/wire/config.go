@@ -108,7 +108,7 @@ type Config struct {
 	maxFrameBytes  int           // of one message, call, answer or snapshot header
 	keepAlive      time.Duration // between two pings; a connection that is silent for four times as long is closed
 	dialTimeout    time.Duration // of one attempt to connect, handshake included
-	stall          time.Duration // how long a snapshot stream may make no progress
+	stall          time.Duration // how long a writer or a snapshot stream may make no progress
 }
 
 // Handler receives what other nodes send. Its methods are called concurrently, sometimes

@@ -30,7 +30,8 @@ func TestDesignHasTheRightNumbers(t *testing.T) {
 		fmt.Sprintf("at most every %v", short(timerGrain)),
 		fmt.Sprintf("no byte moves for %v", short(c.stall)),
 		fmt.Sprintf("a ping every %v", short(c.keepAlive)),
-		fmt.Sprintf("accepted no bytes, for %v", short((&Transport{cfg: c}).silence())),
+		fmt.Sprintf("was silent for %v", short((&Transport{cfg: c}).silence())),
+		fmt.Sprintf("%v for a block", short(c.stall)),
 		fmt.Sprintf("for %v to %v (exponential", short(firstPause), short(maxPause)),
 	} {
 		if !strings.Contains(text, want) {

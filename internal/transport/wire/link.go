@@ -147,7 +147,10 @@ func (l *link) serve(conn net.Conn, w welcome, addr string) error {
 		conn.Close() // ends a writer that is blocked
 		gone <- err
 	}()
-	writer := boxWriter{box: &l.out, conn: conn, timeout: l.t.silence()}
+	writer := boxWriter{box: &l.out, conn: conn, timeout: l.t.cfg.stall}
+	if pruner, ok := l.t.cfg.Handler.(Pruner); ok && l.class == Consensus {
+		writer.obsolete = pruner.Obsolete
+	}
 	err := writer.run(l.t.cfg.keepAlive, true, gone)
 	conn.Close()
 	<-read

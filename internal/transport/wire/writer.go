@@ -8,12 +8,15 @@ import (
 
 // boxWriter writes an outbox to one connection. It is used by one goroutine.
 type boxWriter struct {
-	box     *outbox
-	conn    net.Conn
-	timeout time.Duration // of one Write of about a block
-	until   time.Time     // the deadline that is set
-	urgent  []byte
-	used    []byte
+	box  *outbox
+	conn net.Conn
+	// timeout limits one Write of about a block, which takes seconds on a slow network. It is only for a peer that sends and
+	// does not read. The connection's reader notices a dead peer much sooner.
+	timeout  time.Duration
+	obsolete func(msg []byte) bool // see Pruner; nil if everything is sent
+	until    time.Time             // the deadline that is set
+	urgent   []byte
+	used     []byte
 }
 
 // flush writes what is queued, up to a block. idle means that nothing was queued.
@@ -26,8 +29,12 @@ func (w *boxWriter) flush() (idle bool, err error) {
 		}
 	}
 	if len(block) > 0 {
-		sealFrames(block)
-		if err := w.write(block); err != nil {
+		frames := block
+		if w.obsolete != nil && len(block) >= blockBytes { // while the writer keeps up, blocks are seldom full
+			frames = prune(block, w.obsolete)
+		}
+		sealFrames(frames)
+		if err := w.write(frames); err != nil {
 			return false, err
 		}
 		w.used = block
