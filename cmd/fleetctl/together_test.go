@@ -20,7 +20,7 @@ var (
 )
 
 // Between them, these seeds have every kind of step. Only the integration tests run the slow ones.
-var quickSeeds, slowSeeds = []uint64{14, 15, 4}, []uint64{5, 13, 8, 1001, 1003}
+var quickSeeds, slowSeeds = []uint64{4}, []uint64{14, 15, 5, 13, 8, 1001, 1003}
 
 func runInProcess(ctx context.Context, c operator.Command) operator.Result {
 	var out, errs strings.Builder
@@ -50,7 +50,7 @@ func TestHazard350_CommandsDoWhatTheyPrint(t *testing.T) {
 		for _, quick := range quickSeeds {
 			run(quick)
 		}
-		if !integration.Enabled() {
+		if !integration.Enabled(t) {
 			break
 		}
 		for _, slow := range slowSeeds {

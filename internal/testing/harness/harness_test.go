@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 
 // within returns a context that limits how long a test can wait. The build of fleetd does not count.
 func within(t *testing.T, d time.Duration) context.Context {
-	if integration.Enabled() {
+	if integration.Enabled(t) {
 		Binary(t)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), d)

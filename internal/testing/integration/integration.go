@@ -10,8 +10,13 @@ import (
 	"os"
 )
 
-// Enabled reports whether the slow tests were asked for.
-func Enabled() bool { return os.Getenv("RAFTFLEET_INTEGRATION") != "" }
+// Test has the methods of *testing.T that this package uses.
+type Test interface {
+	Helper()
+	Name() string
+	Skip(args ...any)
+	Fatalf(format string, args ...any)
+}
 
 // More reports whether RAFTFLEET_MORE asks for more runs of a kind: further seeds, rounds or sizes. .ci/search sets it.
 func More() bool { return os.Getenv("RAFTFLEET_MORE") != "" }
@@ -30,24 +35,26 @@ func OnlyMore(t interface {
 // folder is that of the package under test, also after a test has left it.
 var folder, _ = os.Getwd()
 
-// Only skips t, a test, unless the slow tests were asked for. It appends the folder, a tab and the name of a skipped test to the file that
-// RAFTFLEET_SKIPPED names, so that .ci/run can run these tests next without repeating the quick ones.
-func Only(t interface {
-	Helper()
-	Name() string
-	Skip(args ...any)
-	Fatalf(format string, args ...any)
-}) {
+// Only skips t, a test or subtest, unless the slow tests were asked for.
+func Only(t Test) {
 	t.Helper()
-	if Enabled() {
-		return
+	if !Enabled(t) {
+		t.Skip("slow: run with RAFTFLEET_INTEGRATION=1")
 	}
-	if file := os.Getenv("RAFTFLEET_SKIPPED"); file != "" {
+}
+
+// Enabled reports whether the slow tests were asked for. A quick test calls it to decide whether it also runs its slow part.
+//
+// It appends the folder, a tab and the name of t to the file that RAFTFLEET_SLOW_LIST names. From that list, .ci/run learns which
+// tests to run after the quick ones. So t must have the same name in every run.
+func Enabled(t Test) bool {
+	t.Helper()
+	if file := os.Getenv("RAFTFLEET_SLOW_LIST"); file != "" {
 		if err := appendLine(file, folder+"\t"+t.Name()); err != nil {
-			t.Fatalf("note the skipped test: %v", err)
+			t.Fatalf("list the slow test: %v", err)
 		}
 	}
-	t.Skip("slow: run with RAFTFLEET_INTEGRATION=1")
+	return os.Getenv("RAFTFLEET_INTEGRATION") != ""
 }
 
 func appendLine(file, line string) error {
