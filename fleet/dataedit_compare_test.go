@@ -1,4 +1,4 @@
-package dataedit_test
+package fleet_test
 
 import (
 	"crypto/rand"
@@ -11,7 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
-func (r *rig) compare(node int, e relation.Edit) (all []relation.Comparison) {
+func (r *blogRig) compare(node int, e relation.Edit) (all []relation.Comparison) {
 	r.Helper()
 	e.DryRun, e.Compare = true, true
 	outcomes, err := r.admin(node, "ed").Edit(r.Context(), e)
@@ -24,13 +24,13 @@ func (r *rig) compare(node int, e relation.Edit) (all []relation.Comparison) {
 
 func TestAComparisonSaysWhatAnEditWouldDo(t *testing.T) {
 	b := newBlogs[post]("blog")
-	r, posts := start(t, []group.Type{b}, []group.Type{b}, []group.Type{b}), tableOf(b, "blog_posts")
-	stored := editOf(posts, relation.Insert, "import", change("a", row{1, "one", "text"}, row{2, "two", "text"}))
+	r, posts := startBlogs(t, []group.Type{b}, []group.Type{b}, []group.Type{b}), tableOf(b, "blog_posts")
+	stored := editOf(posts, relation.Insert, "import", change("a", postRow{1, "one", "text"}, postRow{2, "two", "text"}))
 	stored.Batch = 5
 	r.edit(0, stored, changed)
 	e := stored
 	e.Mode, e.Changes = relation.Update, []relation.Change{
-		change("a", row{1, absent, "text"}, row{2, absent, "other"}, row{3, absent, "text"}), change("none", row{1, absent, "text"}),
+		change("a", postRow{1, absent, "text"}, postRow{2, absent, "other"}, postRow{3, absent, "text"}), change("none", postRow{1, absent, "text"}),
 	}
 	for node := range 3 {
 		got := r.compare(node, e)
@@ -54,11 +54,11 @@ func TestAComparisonSaysWhatAnEditWouldDo(t *testing.T) {
 func TestAComparisonForeseesTheGrowthOfHistory(t *testing.T) {
 	b := newBlogs[post]("blog")
 	b.KeepHistory(time.Hour)
-	r, posts := start(t, []group.Type{b}), tableOf(b, "blog_posts")
+	r, posts := startBlogs(t, []group.Type{b}), tableOf(b, "blog_posts")
 	for _, mode := range []relation.Mode{relation.Insert, relation.Replace, relation.Delete} {
-		var rows []row
+		var rows []postRow
 		for id := range 500 {
-			rows = append(rows, row{id, rand.Text(), fmt.Sprint(rand.Text(), rand.Text(), rand.Text())})
+			rows = append(rows, postRow{id, rand.Text(), fmt.Sprint(rand.Text(), rand.Text(), rand.Text())})
 		}
 		e := editOf(posts, mode, "", change("a", rows...))
 		before := r.compare(0, e)[0]
@@ -71,7 +71,7 @@ func TestAComparisonForeseesTheGrowthOfHistory(t *testing.T) {
 
 func TestAnOutcomeNamesThePreviousBatch(t *testing.T) {
 	b := newBlogs[post]("blog")
-	r, e := start(t, []group.Type{b}), editOf(tableOf(b, "blog_posts"), relation.Replace, "import", change("a", row{1, "one", "text"}))
+	r, e := startBlogs(t, []group.Type{b}), editOf(tableOf(b, "blog_posts"), relation.Replace, "import", change("a", postRow{1, "one", "text"}))
 	for _, c := range []struct{ batch, previous uint64 }{{3, 0}, {8, 3}, {8, 3}, {9, 8}} {
 		e.Batch = c.batch
 		r.edit(0, e, "[]}]")

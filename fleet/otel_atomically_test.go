@@ -1,4 +1,4 @@
-package fleetotel_test
+package fleet_test
 
 import (
 	"slices"
@@ -10,21 +10,21 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 )
 
-var tally = group.Command0(carts, "tally", func(n *int) (int, error) { *n++; return *n, nil })
+var tallyCart = group.Command0(carts, "tally", func(n *int) (int, error) { *n++; return *n, nil })
 
 func TestTraceOfATransactionFunction(t *testing.T) {
 	t.Parallel()
 	f, spans, provider, _, _ := traced(t, sdk.AlwaysSample())
 	for i, n := range f.Nodes() { // one of them leads
-		if _, err := tally.Call(t.Context(), n, "cart"); err != nil {
+		if _, err := tallyCart.Call(t.Context(), n, "cart"); err != nil {
 			t.Fatal(err)
 		}
 		ctx, request := provider.Tracer("shop").Start(t.Context(), "POST /cart")
 		runs := 0
 		_, err := group.AtomicallyWithKey(ctx, n, carts.KeyIn("cart", n.Name()), func(tx group.Caller) (int, error) {
-			count, err := tally.Call(ctx, tx, "cart")
+			count, err := tallyCart.Call(ctx, tx, "cart")
 			if runs++; err == nil && (runs == 2 || runs == 3) { // the first run is a rehearsal
-				_, err = tally.Call(t.Context(), n, "cart")
+				_, err = tallyCart.Call(t.Context(), n, "cart")
 			}
 			return count, err
 		})
@@ -53,10 +53,10 @@ func TestTraceOfATransactionFunction(t *testing.T) {
 		}
 
 		traced, request := provider.Tracer("shop").Start(t.Context(), "PUT /cart")
-		if _, err := group.Atomically(t.Context(), n, func(tx group.Caller) (int, error) { return put.Call(traced, tx, "cart", i) }); err != nil {
+		if _, err := group.Atomically(t.Context(), n, func(tx group.Caller) (int, error) { return putLine.Call(traced, tx, "cart", i) }); err != nil {
 			t.Fatal(err)
 		}
-		code := await(t, spans[f.Leader("cart")], request.SpanContext().TraceID(), "apply")["raftfleet.apply"]
+		code := awaitTrace(t, spans[f.Leader("cart")], request.SpanContext().TraceID(), "apply")["raftfleet.apply"]
 		for _, want := range []attribute.KeyValue{attribute.String("raftfleet.operation", "put"), attribute.Int("raftfleet.rows.written", 1)} {
 			if !slices.Contains(code.Attributes(), want) {
 				t.Errorf("the leader's span has %v, without %v", code.Attributes(), want)

@@ -1,4 +1,4 @@
-package dataedit_test
+package fleet_test
 
 import (
 	"bytes"
@@ -71,9 +71,9 @@ func tableOf(t group.Type, name string) relation.Table {
 // absent stands for a cell that is not given.
 var absent struct{}
 
-type row []any
+type postRow []any
 
-func change(object string, rows ...row) relation.Change {
+func change(object string, rows ...postRow) relation.Change {
 	c := relation.Change{Object: object, Rows: len(rows)}
 	for _, r := range rows {
 		for _, cell := range r {
@@ -92,7 +92,7 @@ func change(object string, rows ...row) relation.Change {
 	return c
 }
 
-func ifStill(c relation.Change, was row) relation.Change {
+func ifStill(c relation.Change, was postRow) relation.Change {
 	c.Version = relation.Version(change("", was).Cells)
 	return c
 }
@@ -101,7 +101,7 @@ func editOf(t relation.Table, mode relation.Mode, key string, changes ...relatio
 	return relation.Edit{Table: t, Mode: mode, Key: key, Changes: changes}
 }
 
-const tokens = `eve all token-of-eve-1234567
+const blogTokens = `eve all token-of-eve-1234567
 ed edit token-of-ed-1234567
 acme edit:blog token-of-acme-1234567 prefix=acme/
 other edit:other token-of-other-1234567
@@ -112,7 +112,7 @@ screen read token-of-screen-1234567`
 
 func tokenOf(name string) string { return "token-of-" + name + "-1234567" }
 
-type rig struct {
+type blogRig struct {
 	*testing.T
 	*fleettest.Fleet
 
@@ -120,13 +120,13 @@ type rig struct {
 	log bytes.Buffer
 }
 
-func (r *rig) Write(b []byte) (int, error) {
+func (r *blogRig) Write(b []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.log.Write(b)
 }
 
-func (r *rig) logged() (lines []string) {
+func (r *blogRig) logged() (lines []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for line := range strings.Lines(r.log.String()) {
@@ -137,33 +137,33 @@ func (r *rig) logged() (lines []string) {
 	return lines
 }
 
-// start starts a node for each list of types.
-func start(t *testing.T, builds ...[]group.Type) *rig {
+// startBlogs starts a node for each list of types.
+func startBlogs(t *testing.T, builds ...[]group.Type) *blogRig {
 	t.Parallel()
-	r := &rig{T: t}
+	r := &blogRig{T: t}
 	var configs []fleet.Config
 	for _, types := range builds {
-		configs = append(configs, fleet.Config{Types: types, Admin: "127.0.0.1:0", AdminToken: tokens, Logger: slog.New(slog.NewTextHandler(r, nil))})
+		configs = append(configs, fleet.Config{Types: types, Admin: "127.0.0.1:0", AdminToken: blogTokens, Logger: slog.New(slog.NewTextHandler(r, nil))})
 	}
 	r.Fleet = fleettest.StartWith(t, configs...)
 	return r
 }
 
-func (r *rig) admin(node int, who string) *httpapi.Client {
+func (r *blogRig) admin(node int, who string) *httpapi.Client {
 	c, err := httpapi.NewClient(r.Node(node).AdminAddr(), httpapi.ClientOptions{Token: tokenOf(who)})
 	r.must(err)
 	r.Cleanup(c.Close)
 	return c
 }
 
-func (r *rig) must(err error) {
+func (r *blogRig) must(err error) {
 	if r.Helper(); err != nil {
 		r.Fatal(err)
 	}
 }
 
 // edit expects a text in the outcomes. Like an import, it repeats an edit for as long as that may help.
-func (r *rig) edit(node int, e relation.Edit, want string) {
+func (r *blogRig) edit(node int, e relation.Edit, want string) {
 	r.Helper()
 	c := r.admin(node, "ed")
 	for {
@@ -185,7 +185,7 @@ func (r *rig) edit(node int, e relation.Edit, want string) {
 // The outcomes of a change that is applied, with how many rows it has left unchanged.
 const changed, unchanged = "[{0 []}]", "[{1 []}]"
 
-func (r *rig) shows(show func(context.Context, group.Caller, string, ...group.CallOption) (string, error), name, want string) {
+func (r *blogRig) shows(show func(context.Context, group.Caller, string, ...group.CallOption) (string, error), name, want string) {
 	r.Helper()
 	if got, err := show(r.Context(), r.Node(0), name); err != nil || got != want {
 		r.Fatalf("%s has %.200s, %v; want %s", name, got, err, want)

@@ -1,4 +1,4 @@
-package fleetotel_test
+package fleet_test
 
 import (
 	"errors"
@@ -18,18 +18,18 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 )
 
-type counter struct{ Value int64 }
+type tracedCounter struct{ Value int64 }
 
 var (
-	counters = group.Define("counter", func() *counter { return new(counter) })
-	add      = group.Command(counters, "add", func(c *counter, n int64) (int64, error) {
+	tracedCounters = group.Define("counter", func() *tracedCounter { return new(tracedCounter) })
+	addTraced      = group.Command(tracedCounters, "add", func(c *tracedCounter, n int64) (int64, error) {
 		if n < 0 {
 			return 0, errors.New("only upward")
 		}
 		c.Value += n
 		return c.Value, nil
 	})
-	count = group.Query0(counters, "count", func(c *counter) (int64, error) { return c.Value, nil })
+	countTraced = group.Query0(tracedCounters, "count", func(c *tracedCounter) (int64, error) { return c.Value, nil })
 )
 
 // traced starts a fleet of two nodes, each with a provider of its own as in two processes. It returns the spans of both, and the
@@ -40,19 +40,19 @@ func traced(t *testing.T, sampler sdk.Sampler) (f *fleettest.Fleet, spans [2]*tr
 	for i := range configs {
 		spans[i] = tracetest.NewSpanRecorder()
 		p := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans[i]), sdk.WithSampler(sampler))
-		configs[i] = fleet.Config{Types: []group.Type{counters, carts, gates}, Tracer: fleetotel.New(p)}
+		configs[i] = fleet.Config{Types: []group.Type{tracedCounters, carts, gates}, Tracer: fleetotel.New(p)}
 		provider = p
 	}
 	f = fleettest.StartWith(t, configs...)
-	if err := f.Node(0).AddConsensusGroup(t.Context(), "orders", 2, counters); err != nil {
+	if err := f.Node(0).AddConsensusGroup(t.Context(), "orders", 2, tracedCounters); err != nil {
 		t.Fatal(err)
 	}
 	leader = f.Leader("orders")
 	return f, spans, provider, leader, 1 - leader
 }
 
-// await returns the ended spans of one trace by name, once the wanted ones are among them.
-func await(t *testing.T, r *tracetest.SpanRecorder, id trace.TraceID, wanted ...string) map[string]sdk.ReadOnlySpan {
+// awaitTrace returns the ended spans of one trace by name, once the wanted ones are among them.
+func awaitTrace(t *testing.T, r *tracetest.SpanRecorder, id trace.TraceID, wanted ...string) map[string]sdk.ReadOnlySpan {
 	t.Helper()
 	for {
 		found := make(map[string]sdk.ReadOnlySpan)
@@ -68,7 +68,7 @@ func await(t *testing.T, r *tracetest.SpanRecorder, id trace.TraceID, wanted ...
 	}
 }
 
-func below(t *testing.T, child, parent sdk.ReadOnlySpan) {
+func wantBelow(t *testing.T, child, parent sdk.ReadOnlySpan) {
 	t.Helper()
 	if child.Parent().SpanID() != parent.SpanContext().SpanID() {
 		t.Errorf("%s is not below %s", child.Name(), parent.Name())
@@ -84,26 +84,26 @@ func TestTraceOfACallToAnotherNode(t *testing.T) {
 	f, spans, provider, leader, other := traced(t, sdk.AlwaysSample())
 	ctx, request := provider.Tracer("shop").Start(t.Context(), "GET /orders")
 	id := request.SpanContext().TraceID()
-	if n, err := add.Call(ctx, f.Node(other), "orders", 1); err != nil || n != 1 {
+	if n, err := addTraced.Call(ctx, f.Node(other), "orders", 1); err != nil || n != 1 {
 		t.Fatal(n, err)
 	}
-	call, there := await(t, spans[other], id, "command")["raftfleet.command"], await(t, spans[leader], id, "leader", "commit", "apply")
+	call, there := awaitTrace(t, spans[other], id, "command")["raftfleet.command"], awaitTrace(t, spans[leader], id, "leader", "commit", "apply")
 	if call == nil || call.Parent().SpanID() != request.SpanContext().SpanID() {
 		t.Fatalf("the call is not in the trace of its context: %v", call)
 	}
-	below(t, there["raftfleet.leader"], call)
-	below(t, there["raftfleet.commit"], there["raftfleet.leader"])
-	below(t, there["raftfleet.apply"], there["raftfleet.leader"])
+	wantBelow(t, there["raftfleet.leader"], call)
+	wantBelow(t, there["raftfleet.commit"], there["raftfleet.leader"])
+	wantBelow(t, there["raftfleet.apply"], there["raftfleet.leader"])
 	if there["raftfleet.apply"].StartTime().Before(there["raftfleet.commit"].EndTime()) {
 		t.Error("the command was applied before it was committed")
 	}
 
 	ctx, request = provider.Tracer("shop").Start(t.Context(), "GET /orders/count")
 	id = request.SpanContext().TraceID()
-	if _, err := count.Call(ctx, f.Node(other), "orders"); err != nil {
+	if _, err := countTraced.Call(ctx, f.Node(other), "orders"); err != nil {
 		t.Fatal(err)
 	}
-	below(t, await(t, spans[leader], id, "apply")["raftfleet.leader"], await(t, spans[other], id, "query")["raftfleet.query"])
+	wantBelow(t, awaitTrace(t, spans[leader], id, "apply")["raftfleet.leader"], awaitTrace(t, spans[other], id, "query")["raftfleet.query"])
 }
 
 // A call to the own node has the same spans.
@@ -111,12 +111,12 @@ func TestTraceOfACallToTheLeader(t *testing.T) {
 	t.Parallel()
 	f, spans, provider, leader, _ := traced(t, sdk.AlwaysSample())
 	ctx, request := provider.Tracer("shop").Start(t.Context(), "GET /orders")
-	if _, err := add.Call(ctx, f.Node(leader), "orders", -1); err == nil {
+	if _, err := addTraced.Call(ctx, f.Node(leader), "orders", -1); err == nil {
 		t.Fatal("the command was not refused")
 	}
-	all := await(t, spans[leader], request.SpanContext().TraceID(), "command", "leader", "apply")
-	below(t, all["raftfleet.leader"], all["raftfleet.command"])
-	below(t, all["raftfleet.apply"], all["raftfleet.leader"])
+	all := awaitTrace(t, spans[leader], request.SpanContext().TraceID(), "command", "leader", "apply")
+	wantBelow(t, all["raftfleet.leader"], all["raftfleet.command"])
+	wantBelow(t, all["raftfleet.apply"], all["raftfleet.leader"])
 	if s := all["raftfleet.command"].Status(); s.Description != "only upward" {
 		t.Errorf("the span of a refused command says %+v", s)
 	}
@@ -127,7 +127,7 @@ func TestCallsThatAreNotSampled(t *testing.T) {
 	t.Parallel()
 	f, spans, _, leader, other := traced(t, sdk.NeverSample())
 	for _, n := range []int{leader, other} {
-		if _, err := add.Call(t.Context(), f.Node(n), "orders", 1); err != nil {
+		if _, err := addTraced.Call(t.Context(), f.Node(n), "orders", 1); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -156,13 +156,13 @@ func awaitSpan(spans [2]*tracetest.SpanRecorder, id trace.TraceID, name, group, 
 const nap = 10 * time.Millisecond
 
 var (
-	carts = group.DefineObject("cart", func() *int { return new(int) }).OnDemand(group.OnDemand{Replicas: 2})
-	lines = group.Table(carts, "lines", func(n int) int { return n })
-	put   = group.CommandWithMeta(carts, "put", func(m group.Meta, _ *int, n int) (int, error) {
+	carts   = group.DefineObject("cart", func() *int { return new(int) }).OnDemand(group.OnDemand{Replicas: 2})
+	lines   = group.Table(carts, "lines", func(n int) int { return n })
+	putLine = group.CommandWithMeta(carts, "put", func(m group.Meta, _ *int, n int) (int, error) {
 		time.Sleep(nap)
 		return 0, lines.In(m).Put(n)
 	})
-	get = group.QueryWithMeta(carts, "get", func(m group.Meta, _ *int, n int) (int, error) {
+	getLine = group.QueryWithMeta(carts, "get", func(m group.Meta, _ *int, n int) (int, error) {
 		time.Sleep(nap)
 		n, _, err := lines.In(m).Get(n)
 		return n, err
@@ -174,9 +174,9 @@ func TestSpansShowTheCodeAndTheRowsOfObjects(t *testing.T) {
 	f, spans, provider, _, _ := traced(t, sdk.AlwaysSample())
 	for _, node := range f.Nodes() { // each call is once at its leader, and once at the other node
 		ctx, request := provider.Tracer("shop").Start(t.Context(), "request")
-		_, err := put.Call(ctx, node, "alone", 1)
-		_, asked := get.Call(ctx, node, "alone", 1)
-		if err := errors.Join(err, asked, group.Transact(ctx, node, put.On("a", 1), put.On("b", 1), get.On("b", 1), get.On("c", 1))); err != nil {
+		_, err := putLine.Call(ctx, node, "alone", 1)
+		_, asked := getLine.Call(ctx, node, "alone", 1)
+		if err := errors.Join(err, asked, group.Transact(ctx, node, putLine.On("a", 1), putLine.On("b", 1), getLine.On("b", 1), getLine.On("c", 1))); err != nil {
 			t.Fatal(err)
 		}
 		id := request.SpanContext().TraceID()
@@ -196,11 +196,11 @@ func TestSpansShowTheCodeAndTheRowsOfObjects(t *testing.T) {
 }
 
 var (
-	gates   = group.DefineObject("gate", func() *int { return new(int) }).OnDemand(group.OnDemand{Replicas: 2})
-	entered = make(chan struct{}, 1)
-	hold    = group.Command0(gates, "hold", func(*int) (int, error) {
+	gates       = group.DefineObject("gate", func() *int { return new(int) }).OnDemand(group.OnDemand{Replicas: 2})
+	gateEntered = make(chan struct{}, 1)
+	holdGate    = group.Command0(gates, "hold", func(*int) (int, error) {
 		select {
-		case entered <- struct{}{}:
+		case gateEntered <- struct{}{}:
 		default:
 		}
 		time.Sleep(5 * nap)
@@ -213,15 +213,15 @@ func TestASpanShowsTheWaitForATransaction(t *testing.T) {
 	f, spans, provider, _, _ := traced(t, sdk.AlwaysSample())
 	for { // until the command arrives before the transaction goes on
 		ended := make(chan error, 1)
-		go func() { ended <- group.Transact(t.Context(), f.Node(0), put.On("a", 1), hold.On("b")) }()
-		<-entered
+		go func() { ended <- group.Transact(t.Context(), f.Node(0), putLine.On("a", 1), holdGate.On("b")) }()
+		<-gateEntered
 		ctx, request := provider.Tracer("shop").Start(t.Context(), "request")
-		if _, err := put.Call(ctx, f.Node(0), "a", 2); errors.Join(err, <-ended) != nil {
+		if _, err := putLine.Call(ctx, f.Node(0), "a", 2); errors.Join(err, <-ended) != nil {
 			t.Fatal("the command or the transaction failed:", err)
 		}
 		id := request.SpanContext().TraceID()
 		awaitSpan(spans, id, "apply", "a", "put")
-		if await(t, spans[0], id)["raftfleet.lock"] != nil || await(t, spans[1], id)["raftfleet.lock"] != nil {
+		if awaitTrace(t, spans[0], id)["raftfleet.lock"] != nil || awaitTrace(t, spans[1], id)["raftfleet.lock"] != nil {
 			return
 		}
 	}
