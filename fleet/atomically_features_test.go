@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // These tests cross group.Atomically with the other features of objects. The time is virtual.
@@ -205,6 +206,7 @@ func TestAStateMachineTakesNoPartInAFunction(t *testing.T) {
 }
 
 func TestTheLimitsOfTransactionsApplyToFunctions(t *testing.T) {
+	integration.Only(t)
 	ts := newTills()
 	take := group.Command(ts.Definition, "take", func(s *tillState, _ []byte) (int, error) { s.Cents++; return 0, nil })
 	give := group.Command(ts.Definition, "give", func(s *tillState, size int) ([]byte, error) { s.Cents++; return make([]byte, size), nil })
@@ -247,6 +249,7 @@ func TestTheLimitsOfTransactionsApplyToFunctions(t *testing.T) {
 }
 
 func TestFunctionsWaitForTheEndOfAnUpgrade(t *testing.T) {
+	integration.Only(t)
 	fleettest.Synctest(t, func(t *testing.T) {
 		f := newOldFleet(t, 3, feature.Release5)
 		run := func() error {

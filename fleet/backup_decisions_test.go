@@ -14,9 +14,11 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ resolves, inquires bool }{
 		"the decision is late":      {resolves: true, inquires: true},
@@ -53,6 +55,7 @@ func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
 }
 
 func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for name, away := range map[string]int{"the coordinator is away": 2, "the participant is away": 1} {
 		t.Run(name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
@@ -48,6 +49,7 @@ func (f *hookedFile) Write(b []byte) (int, error) {
 }
 
 func TestNoPaymentCrossesTheCutOnANodeThatMissesItsStart(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ othersReach, pays, staysAway, refused bool }{
 		"another node reaches it": {othersReach: true, pays: true, staysAway: true},

@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/kv"
 	"github.com/raftfleet/raftfleet/group/lock"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func noErrors(t *testing.T, errs ...error) {
@@ -87,6 +88,7 @@ func TestHazard63_ABackupFollowsGroupsThatAreReplaced(t *testing.T) {
 
 // Two of three copies are damaged, among them the leader's. Later a node is down, and the other group is still known to be unchanged.
 func TestHazard63_ABackupNeedsOneGoodCopyAndAMajority(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	skipWaits(t, func(t *testing.T) {
 		ctx, value := t.Context(), strings.Repeat("v", 100_000)

@@ -165,6 +165,7 @@ func TestAMinorityOfTheListFoundsNothing(t *testing.T) {
 // A node that lost its data, and starts with the same configuration, joins the fleet that it once created, with or
 // without a list: the other nodes look for it.
 func TestAFounderThatLostItsDataJoinsItsFleet(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for name, list := range map[string][]string{"with a list": freeAddrs(t, 3), "without a list": nil} {
 		t.Run(name, func(t *testing.T) {

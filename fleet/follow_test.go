@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
@@ -110,6 +111,7 @@ func TestHazard380_ALeaderFollowsItsCallers(t *testing.T) {
 }
 
 func TestHazard380_MixedCallsMoveFewLeaders(t *testing.T) {
+	integration.Only(t)
 	inZones(t, func(t *testing.T, f *fleettest.Fleet) {
 		objects, random := tuning.Runs(20, 300), rand.New(rand.NewPCG(1, 2))
 		leaders, moves := make([]int, objects), 0

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // These tests change rows in the ways that make no claims.
@@ -345,6 +346,7 @@ func TestAnEraseReachesGlobalIndexes(t *testing.T) {
 }
 
 func TestAnEraseIsBlockedWhileAnIndexMayHaveDeletedKeys(t *testing.T) {
+	integration.Only(t)
 	withClubs(t, 3, func(r lifeRig) {
 		r.must(r.node.AddConsensusGroup(r.ctx, "alone", 1, r.clubs))
 		r.has("alone", 1, "ann")
@@ -364,6 +366,7 @@ func TestAnEraseIsBlockedWhileAnIndexMayHaveDeletedKeys(t *testing.T) {
 }
 
 func TestARecoveryBringsBackAKeyThatIsTaken(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
 		c, configs := newClubs().indexed(), make([]fleet.Config, 6)

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // An indexOperator works with the indexes of clubs through a node.
@@ -131,6 +132,7 @@ func TestRebuildRepairsKeysThatHaveChangedUnnoticed(t *testing.T) {
 }
 
 func TestVerifyIsNotMisledByConcurrentWrites(t *testing.T) {
+	integration.Only(t)
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().indexed()
 		f := fleettest.Start(t, 3, c)
@@ -206,6 +208,7 @@ func (o indexOperator) reports(kinds ...string) (last view.Problem) {
 }
 
 func TestTheStatusReportsTroubleWithIndexes(t *testing.T) {
+	integration.Only(t)
 	build := func(age func(clubMember) int) *clubs {
 		c := newClubs()
 		c.byEmail = group.GlobalIndex(c.members, "email", func(m clubMember) string { return m.Email }).Unique().Shards(1)

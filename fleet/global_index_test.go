@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/grouptest"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 type club struct{ Slug string }
@@ -386,6 +387,7 @@ func TestAnIndexOutlivesAShardAndARemovedObject(t *testing.T) {
 }
 
 func TestBuildingAnIndexLeavesNothingInMemory(t *testing.T) {
+	integration.Only(t)
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().indexed()
 		config := fleet.Config{Types: []group.Type{c}, Defaults: group.Config{SleepAfter: 10 * time.Second, UnloadAfter: 10 * time.Second}}
@@ -434,6 +436,7 @@ func TestANodeThatOnlyCallsReadsAnIndex(t *testing.T) {
 
 // Each of two functions takes the key that the other one has found missing, so only one may succeed.
 func TestFunctionsDoNotSkewOnMissingKeys(t *testing.T) {
+	integration.Only(t)
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().indexed()
 		f := fleettest.Start(t, 3, c)
@@ -467,6 +470,7 @@ func TestFunctionsDoNotSkewOnMissingKeys(t *testing.T) {
 }
 
 func TestAUniqueIndexStaysThroughAMigrationAndARollback(t *testing.T) {
+	integration.Only(t)
 	fleettest.Synctest(t, func(t *testing.T) {
 		email := func(m clubMember) string { return m.Email }
 		first, migrated, lagging := newClubs(), newClubs(), newClubs()

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // recoverOn replaces the catalog by one that begins with the copy of a node.
@@ -40,6 +41,7 @@ func begins(ctx context.Context, t *testing.T, n *Node, name string) bool {
 // A node hangs after the catalog was recovered: gossip hears it, but it does not answer. No group waits for it that the catalog knows
 // everything about. If it hung before it told the catalog which groups it hosts, no group begins until an operator gives it up.
 func TestHazard111_AHungNodeKeepsGroupsFromBeginningOnlyIfItMayHaveThem(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	ctx := unhurried(t)
 	nodes := activateSome(t, 2, sumType)

@@ -100,6 +100,7 @@ func TestDrainedNodeEndsWithNothing(t *testing.T) {
 }
 
 func TestDrainOfTheCatalogsLeader(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	nodes := startFleet(t, 4, 2)
 	if err := nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {

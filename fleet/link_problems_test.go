@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 )
 
@@ -120,6 +121,7 @@ func TestOperatorsCommandsCrossABrokenLink(t *testing.T) {
 }
 
 func TestTheOnlyRelayOfANodeMustNotStop(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, network *memnet.Network) {
 		nodes := startFleet(t, 6, 3)
@@ -135,6 +137,7 @@ func TestTheOnlyRelayOfANodeMustNotStop(t *testing.T) {
 }
 
 func TestABrokenLinkDoesNotHideThatTheCatalogHasNoQuorum(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, network *memnet.Network) {
 		nodes := startFleet(t, 9, 3)
@@ -166,6 +169,7 @@ func TestABrokenLinkDoesNotHideThatTheCatalogHasNoQuorum(t *testing.T) {
 
 // Of four nodes, one does not vote in the catalog.
 func TestANodeThatIsCutOffSaysSoFirst(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, network *memnet.Network) {
 		nodes := startFleet(t, 4, 3)
@@ -255,6 +259,7 @@ func TestALossyLinkIsReportedAndMeasured(t *testing.T) {
 
 // The CA is replaced as the manual says, but n3 misses two steps for a while.
 func TestHazard375_AMissedStepOfACARotationIsReported(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, _ *memnet.Network) {
 		old, next := newAuthority(t), newAuthority(t)

@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -203,6 +204,7 @@ func testRefusal(t *testing.T, release int) {
 
 // The old node sends no heartbeats to a node that it has never heard of.
 func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
 		f := newOldFleet(t, 3, feature.Release4)
@@ -241,6 +243,7 @@ func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 
 // Release 4 could not read the group IDs of a restored fleet, and an upgrade can be taken back until the cluster version has risen.
 func TestARestoreWaitsForTheEndOfAnUpgrade(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
 		other, f := newOldFleet(t, 1, current), newOldFleet(t, 3, feature.Release4)
@@ -262,6 +265,7 @@ func TestARestoreWaitsForTheEndOfAnUpgrade(t *testing.T) {
 }
 
 func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
 		f := newOldFleet(t, 4, feature.Release5)

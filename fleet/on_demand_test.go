@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // Room is the state of a room. It ends when the last visitor leaves.
@@ -55,6 +56,7 @@ func withTime(t *testing.T) context.Context {
 
 // Nodes restart while rooms end and are entered again. No call fails, and each command is applied once, in one group.
 func TestRoomsEndWhileNodesRestart(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	room := newRoomType(group.OnDemand{})
 	f := fleettest.Start(t, 3, room)
@@ -158,6 +160,7 @@ func TestTheTypeIsNotInTheConfiguration(t *testing.T) {
 
 // A watch begins without a group, and goes on in one group of the name after the other, while nodes restart.
 func TestAWatchGoesOnInTheNextGroup(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	room := newRoomType(group.OnDemand{})
 	f := fleettest.Start(t, 3, room)

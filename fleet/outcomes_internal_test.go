@@ -22,6 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/failurerate"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // hurried is a fleet of one node whose clocks the test sets forward.
@@ -104,6 +105,7 @@ func defineNumber(name string) *group.Definition[int] {
 }
 
 func TestAGroupThatIsFullOfHangingEffectsIsReportedUntilTheyAreCanceled(t *testing.T) {
+	integration.Only(t)
 	d := defineNumber("channel")
 	hook := group.Effect(d, "hook", func(ctx context.Context, _ group.Caller, _ string, _ int) error { <-ctx.Done(); return ctx.Err() })
 	post := group.CommandWithMeta(d, "post", func(m group.Meta, last *int, n int) (_ int, err error) {

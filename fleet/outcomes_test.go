@@ -136,6 +136,7 @@ func TestRemovingASenderDeliversItsMessagesOrIsRefused(t *testing.T) {
 }
 
 func TestRemovingACoordinatorLeavesNoTransactionHalfDone(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	t.Run("ordered", func(t *testing.T) { removeCoordinator(t, "a") })
 	t.Run("direct", func(t *testing.T) { removeCoordinator(t, "c") })
@@ -198,6 +199,7 @@ func TestRemovingACoordinatorWithoutALeaderNeedsForceWhileOthersWait(t *testing.
 
 // This runs in real time. Virtual time would stop when the courier waits to read the object whose step is held.
 func TestAnArchiveLacksNoPartOfATransaction(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	ctx := patiently(t)
 	j, n, leave, outcome := startHeld(ctx, t)

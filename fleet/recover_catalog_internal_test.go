@@ -131,6 +131,7 @@ func (l *lostCatalog) awaitConfirmed() {
 
 // All groups keep what they acknowledged. When the former voters return, they follow the new catalog.
 func TestHazard65_FormerVotersFollowTheRecoveredCatalog(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	l := loseCatalog(t)
 	ctx, left := l.ctx, l.left

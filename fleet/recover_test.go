@@ -300,6 +300,7 @@ func TestRecoverThatCommitsLateReplacesNothing(t *testing.T) {
 
 // A state may be larger than any message between nodes.
 func TestALargeStateIsKeptAndRestored(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	cfg := testConfig(t, "n")
 	cfg.Types = []group.Type{heapType}

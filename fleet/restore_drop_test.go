@@ -25,6 +25,7 @@ func TestARestoreDropsNoLingeringGroupThatItsBackupDidNotCover(t *testing.T) {
 }
 
 func TestARestoreDropsNoGroupThatACallHasWoken(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	a := newTenant(t)
 	file, _ := backUp(t, a.n, view.BackupOptions{})

@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // tenant is a node with the jars acme/0 to acme/3, of 10 coins each, and one of somebody else.
@@ -234,6 +235,7 @@ func TestAnInterruptedRestoreHoldsOnlyItsTenant(t *testing.T) {
 }
 
 func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for _, coordinator := range []string{"acme/0", "a", "other"} { // the tenant's own, somebody else's, and that of a direct transaction
 		t.Run(coordinator, func(t *testing.T) {

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // Nodes that are shut down at the same time first give up their votes in the catalog, so that the remaining nodes still
 // have a quorum.
 func TestNodesThatAreDrainedTogetherLeaveAQuorumBehind(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for _, c := range []struct{ of, drained int }{{3, 2}, {4, 3}, {5, 4}, {7, 5}} {
 		t.Run(fmt.Sprintf("%d of %d", c.drained, c.of), func(t *testing.T) {

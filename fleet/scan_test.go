@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 type (
@@ -223,6 +224,7 @@ func TestScansShowRowsAsTheLeadersBuildSeesThem(t *testing.T) {
 }
 
 func TestHazard330_OneMomentAcrossFlushes(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	binders, dir := newBinders(group.OnDemand{Replicas: 1}, true), t.TempDir()
 	n := fleettest.StartWith(t, fleet.Config{DataDir: dir, Types: []group.Type{binders}}).Node(0)
@@ -251,6 +253,7 @@ func TestHazard330_OneMomentAcrossFlushes(t *testing.T) {
 }
 
 func TestHazard330_ALostMomentIsNotContinued(t *testing.T) {
+	integration.Only(t)
 	inVirtualTime(t, func(t *testing.T) {
 		binders := newBinders(group.OnDemand{}, false)
 		f, ctx := fleettest.Start(t, 3, binders), t.Context()

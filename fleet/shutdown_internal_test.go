@@ -8,12 +8,14 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
 // Gossip may lose the only node that stays for a moment while the others shut down. They wait until that node can take
 // their votes in the catalog.
 func TestNodesThatShutDownWaitForASuspectThatStays(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	ctx := t.Context()
 	type nothing struct{}

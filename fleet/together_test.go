@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 type jar struct{ Coins, Letters, Sent int }
@@ -98,6 +99,7 @@ func (j *jars) awaitLetters(ctx context.Context, t *testing.T, c group.Caller, n
 }
 
 func TestTransactionsAndMessagesGoOnThroughRestartsAndBackups(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	skipWaits(t, func(t *testing.T) {
 		j, ctx := newJars(group.DefineObject[jar], "jar", 3), patiently(t)

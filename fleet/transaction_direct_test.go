@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // awaitDirect waits for the cluster version, and creates two jars. Then their transactions are direct.
@@ -95,6 +96,7 @@ func withSlowJars(t *testing.T, test func(distantJars)) {
 
 // Hazard 300: the coordinator gives up a transaction whose step still runs, and commits its result later.
 func TestHazard300_ACoordinatorThatHangsAbortsAndFreesItsParticipant(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
 	n := fleettest.Start(t, 1, j).Node(0)
@@ -121,6 +123,7 @@ func TestHazard300_ACoordinatorThatHangsAbortsAndFreesItsParticipant(t *testing.
 
 // Hazard 311: the caller repeats a transaction while a slow step runs, and the step runs again.
 func TestHazard311_SlowStepsRunOnce(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	a, b := jarName(0), jarName(1)
 	var all sync.WaitGroup // the cases only wait, so they share one of the slots for parallel tests
@@ -162,6 +165,7 @@ func TestHazard311_SlowStepsRunOnce(t *testing.T) {
 }
 
 func TestACoordinatorWithoutAQuorumProposesNoDecision(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for name, duringPrepare := range map[string]bool{"before the transaction": false, "during a slow prepare": true} {
 		t.Run(name, func(t *testing.T) {

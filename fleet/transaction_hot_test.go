@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // load lets callers make some calls each, and returns how many round trips pass from the end of one call to that of the next.
@@ -28,6 +29,7 @@ func load(callers, calls int, call func(caller int)) float64 {
 
 // Hazard 304: transactions wait for a hot coordinator against the order of names, and deadlock with others.
 func TestHazard304_AHotObjectDecidesManyTransactionsAtOnce(t *testing.T) {
+	integration.Only(t)
 	const callers, calls, count = 12, 4, 25
 	withDirectJars(t, count, func(d distantJars) {
 		var mu sync.Mutex

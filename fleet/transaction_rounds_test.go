@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -107,6 +108,7 @@ func TestRoundTripsOfOneTransaction(t *testing.T) {
 }
 
 func TestRoundTripsOfTransactionsThatMeet(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	const callers, calls, count = 6, 8, 20
 	loads := []struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 type (
@@ -236,6 +237,7 @@ func TestARestoredObjectRetriesAFailedStepOfItsRewind(t *testing.T) {
 }
 
 func TestADryRunAndARewindBothRefuseWhatACanaryCannotPutBack(t *testing.T) {
+	integration.Only(t)
 	for _, change := range []string{"changed index", "dropped index", "dropped table", "no table"} {
 		t.Run(change, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
@@ -260,6 +262,7 @@ func TestADryRunAndARewindBothRefuseWhatACanaryCannotPutBack(t *testing.T) {
 }
 
 func TestACanaryThatLeadsAfterTheCheckHandsTheRewindOver(t *testing.T) {
+	integration.Only(t)
 	for _, change := range []string{"changed index", "dropped table", "changed key"} {
 		t.Run(change, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
@@ -305,6 +308,7 @@ func finishStage(t *testing.T, n *fleet.Node, verb protocol.HistoryVerb, r histo
 }
 
 func TestAMigrationThatWasRewoundNeedsAMajorityAgain(t *testing.T) {
+	integration.Only(t)
 	inVirtualTime(t, func(t *testing.T) {
 		first := newMemos("")
 		f := fleettest.Start(t, 3, first)

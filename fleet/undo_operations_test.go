@@ -28,6 +28,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/testing/crashkv"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -94,6 +95,7 @@ func (d diaryType) diaryOn(t *testing.T, n *fleet.Node, prefix string, fits func
 }
 
 func TestHistoryIsRefusedUntilAnUpgradeFromRelease4IsComplete(t *testing.T) {
+	integration.Only(t)
 	inVirtualTime(t, func(t *testing.T) {
 		d, ctx := newDiaries(group.OnDemand{}, false), t.Context()
 		f := newPartsFleet(t, d, counterType)
@@ -253,6 +255,7 @@ func (d diaryType) writeSoon(t *testing.T, n *fleet.Node, name string) error {
 }
 
 func TestIdleObjectsDropTheirHistoryWhileADiskIsShort(t *testing.T) {
+	integration.Only(t)
 	inVirtualTime(t, func(t *testing.T) {
 		var short atomic.Bool
 		d := newDiaries(group.OnDemand{}, false)

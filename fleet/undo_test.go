@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 type (
@@ -190,6 +191,7 @@ func TestHazard340_ThePastOfAName(t *testing.T) {
 }
 
 func TestHazard340_AChangeAfterARestartIsNotDatedBack(t *testing.T) {
+	integration.Only(t)
 	for _, nodes := range []int{1, 3} {
 		fleettest.Synctest(t, func(t *testing.T) {
 			d := newDiaries(group.OnDemand{Replicas: 1}, false)
@@ -220,6 +222,7 @@ func TestAnObjectThatIsAddedAgainKeepsItsHistory(t *testing.T) {
 }
 
 func TestHazard342_ARewindIsWholeAndCanBeUndone(t *testing.T) {
+	integration.Only(t)
 	inVirtualTime(t, func(t *testing.T) {
 		d := newDiaries(group.OnDemand{}, true)
 		f := fleettest.Start(t, 3, d)
@@ -408,6 +411,7 @@ func TestHazard342_ANewerUniqueIndexRefusesARewind(t *testing.T) {
 }
 
 func TestHazard343_HistoryStaysOutOfTheWay(t *testing.T) {
+	integration.Only(t)
 	inVirtualTime(t, func(t *testing.T) {
 		d := newDiaries(group.OnDemand{RemoveAfter: 4 * time.Minute, MaxLingering: 1}, false, func(d *group.Definition[diary]) {
 			d.KeepHistory(10 * time.Minute).MaxHistoryBytes(50_000).MaxTableBytes(25_000)

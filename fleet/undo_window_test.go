@@ -7,9 +7,11 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func TestHazard346_LessHistoryNeedsAllBuilds(t *testing.T) {
+	integration.Only(t)
 	for name, less := range map[string]func(*group.Definition[diary]){
 		"a shorter window": func(d *group.Definition[diary]) { d.KeepHistory(time.Second) },
 		"no window":        func(d *group.Definition[diary]) { d.KeepHistory(0) },
@@ -34,6 +36,7 @@ func TestHazard346_LessHistoryNeedsAllBuilds(t *testing.T) {
 }
 
 func TestAnIdleObjectWithRemoveAfterIsTrimmedOnTime(t *testing.T) {
+	integration.Only(t)
 	inVirtualTime(t, func(t *testing.T) {
 		const window, removeAfter = 10 * time.Minute, 30 * time.Minute
 		d := newDiaries(group.OnDemand{RemoveAfter: removeAfter}, false, func(d *group.Definition[diary]) { d.KeepHistory(window) })

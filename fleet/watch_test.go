@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // watchCounter returns a channel that gets nil when a watcher of the group has seen the last value. It gets an error if a value
@@ -175,6 +176,7 @@ func TestAWatchSurvivesARestartOfTheNodeThatServesIt(t *testing.T) {
 //
 // It runs alone: on a busy machine, its goroutines would keep the nodes of other tests from answering each other.
 func TestManyWatchersOfOneNode(t *testing.T) {
+	integration.Only(t)
 	var queries atomic.Int64
 	type page struct{ Lines []string }
 	pages := group.Define("page", func() *page { return new(page) })

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // collecting adds a consumer that takes all items, unless reject returns an error for one.
@@ -113,6 +114,7 @@ func TestAConsumerSkipsSingleItems(t *testing.T) {
 }
 
 func TestAnObjectCanDeleteAllRowsAndEnd(t *testing.T) {
+	integration.Only(t)
 	for _, c := range []struct{ consumers, rowBytes int }{{1, 0}, {1, 400}, {4, 400}} {
 		s := script(t)
 		posts := s.posts()

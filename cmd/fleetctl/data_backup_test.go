@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/s3mock"
 )
 
@@ -50,6 +51,7 @@ func TestSQLAndExportReadABackupInS3(t *testing.T) {
 }
 
 func TestSQLAndExportReadAChainOfPatches(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	f, dir, random := newDepots(t), t.TempDir()+"/", rand.NewChaCha8([32]byte{})
 	put := func(name string, from, to int) {

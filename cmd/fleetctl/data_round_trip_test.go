@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 type (
@@ -129,6 +130,7 @@ var (
 
 // An edit needs no change only if it would store the same bytes again.
 func TestUsualFieldsComeBackWhereverTheyAre(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	f, dir, rows := newFleetOf(t, samplers), t.TempDir(), len(usualRows())
 	fill := func() {

@@ -4,6 +4,8 @@ import (
 	"crypto/rand"
 	"strings"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func randomText(size int) string {
@@ -15,6 +17,7 @@ func randomText(size int) string {
 }
 
 func TestAnImportWarnsBeforeItPushesOutHistory(t *testing.T) {
+	integration.Only(t)
 	f := newBoards(t)
 	var all []notice
 	for id := range 3000 { // each of the three batches overwrites about 1 MB

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // afterBatch runs an import, and calls do when the node has applied the nth batch. If do returns false, the import is interrupted without the answer.
@@ -90,6 +91,9 @@ func TestAnImportStopsIfItsRowsWereTakenBack(t *testing.T) {
 		// The first batch is in flight, or was acknowledged. It adds its rows, or overwrites them.
 		for _, c := range []struct{ batch, stored int }{{1, 1}, {2, 1}, {2, 2100}} {
 			t.Run(fmt.Sprint(name, c), func(t *testing.T) {
+				if name != "rewind" {
+					integration.Only(t)
+				}
 				f := newBoards(t)
 				f.exits(exitDone, "", "import", "board_notices", f.noticesFile(c.stored, "old"), "--object", "board/a", "-y")
 				before := past{f.settled(), t.TempDir() + "/backup"}
@@ -171,6 +175,7 @@ func TestAnImportOfStatesNoticesARewind(t *testing.T) {
 }
 
 func TestAnImportNoticesThatAnObjectIsReplacedWhileItRuns(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for _, how := range []string{"remove", "end", "restore"} {
 		t.Run(how, func(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // misleadingTexts look like something else to a reader of CSV.
@@ -45,6 +47,7 @@ func TestWhatSQLAndExportWriteIsImportedWithoutOptions(t *testing.T) {
 
 // With few columns, nothing else in the file shows that it is CSV.
 func TestTheTextsThatSQLSelectsAreImportedWithoutOptions(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	f := newDepots(t)
 	for id, text := range slices.Concat(oddTexts, misleadingTexts) {

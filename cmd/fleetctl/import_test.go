@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/saved"
 )
 
@@ -105,6 +106,7 @@ func TestAnInterruptedImportContinues(t *testing.T) {
 }
 
 func TestAnUpdateOfLargeRowsIsSplitAndAppliesNoRowTwice(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	f, text, photo := newDepots(t), []byte("id,name\n"), make([]byte, 600<<10)
 	for id := range 8 { // with the stream of changes, a command can update three of these rows

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
@@ -185,6 +186,7 @@ func (i interruptedBy) Write(b []byte) (int, error) {
 
 // After an interrupt, the run prints a report of the work done so far.
 func TestAnInterruptEndsWithTheReport(t *testing.T) {
+	integration.Only(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var stdout bytes.Buffer

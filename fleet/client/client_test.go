@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/client"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func TestCallsWorkAsOnANode(t *testing.T) {
@@ -175,6 +176,7 @@ func TestAClientThatDrawsTheTokenOfAnotherRegistersASession(t *testing.T) {
 }
 
 func TestASilentNodeIsLeft(t *testing.T) {
+	integration.Only(t)
 	f, ctx := start(t, 3), t.Context()
 	c := newLossy(t, f)
 	is(t, 1)(add.Call(ctx, c, "ann", 1))

@@ -7,9 +7,11 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func TestASilentParticipantAbortsATransactionOnce(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	t.Run("two objects", func(t *testing.T) { abortsOnce(t, 2) })
 	t.Run("three objects", func(t *testing.T) { abortsOnce(t, 3) })

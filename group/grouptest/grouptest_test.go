@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/grouptest"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // Tower is a state with what its timers did.
@@ -226,6 +227,7 @@ func TestWatch(t *testing.T) {
 
 // A test with a large state is not slow, and each operation is checked still.
 func TestLargeState(t *testing.T) {
+	integration.Only(t)
 	type large struct{ Numbers map[int]int64 }
 	d := group.Define("large", func() *large { return &large{make(map[int]int64)} })
 	fill := group.Command(d, "fill", func(l *large, n int) (group.None, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi/admintest"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 const resetFrame, continuationFrame = 3, 9
@@ -146,6 +147,7 @@ func TestHeadsOfHTTP2CountWhileNoHandlerHasThem(t *testing.T) {
 }
 
 func TestAnUnfinishedHeadOfHTTP2CountsBesideAnAcceptedRequest(t *testing.T) {
+	integration.Only(t)
 	r := newFrameRig(t, false)
 	var all []net.Conn
 	for i := range 600 { // 140 MiB

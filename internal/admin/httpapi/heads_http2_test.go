@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi/admintest"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // The frames of RFC 9113, section 6.
@@ -64,6 +65,7 @@ func askWithLongHeads(t *testing.T, addr, token string, reads bool) (net.Conn, e
 }
 
 func TestHeadsOfHTTP2CountUntilTheirAnswersAreTaken(t *testing.T) {
+	integration.Only(t)
 	token := strings.Repeat("t", 32)
 	s, err := httpapi.NewServer(admintest.New(), httpapi.Options{Addr: "127.0.0.1:0", Token: token, Logger: quiet})
 	if err == nil {

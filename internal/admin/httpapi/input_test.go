@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/saved"
 )
 
@@ -122,6 +123,7 @@ func TestTheClientDoesNotMergeNames(t *testing.T) {
 }
 
 func TestEveryNameCanBeCalledFollowedAndRemoved(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	n, _, c := start(t, httpapi.Options{})
 	for _, name := range []string{"/", "//", "_", ".", "..", "../a", "a/", "%2F", "%", "?a#b", "{name}", "a b+c", "jürg"} {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 var testTables = []relation.Table{
@@ -173,8 +174,8 @@ func TestStatementsGiveWhatSQLiteGivesOnTheExport(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer exported.Close()
-	narrowed := 0
-	for range 400 {
+	statements, narrowed := tuning.Runs(150, 400), 0
+	for range statements {
 		sql := randomQuery(r)
 		var want collected
 		stmt, _, err := exported.Prepare(sql)
@@ -198,7 +199,7 @@ func TestStatementsGiveWhatSQLiteGivesOnTheExport(t *testing.T) {
 			narrowed++
 		}
 	}
-	if narrowed < 40 {
+	if narrowed < statements/10 {
 		t.Errorf("only %d statements were narrowed", narrowed)
 	}
 }

@@ -36,7 +36,7 @@ func TestScheduleProperties(t *testing.T) {
 		first = 2 + rand.Uint64N(1<<62)
 	}
 	var runs uint64
-	for ; runs < tuning.Runs[uint64](60, 1000) || time.Now().Before(end); runs++ {
+	for ; runs < tuning.Runs[uint64](30, 1000) || time.Now().Before(end); runs++ {
 		var w *world
 		synctest.Test(t, func(*testing.T) { w = runWorld(first + runs) })
 		if w.violated != "" {

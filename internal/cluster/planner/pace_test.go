@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -34,6 +35,7 @@ func (f *fleet) movingAfter(rounds int) int {
 }
 
 func TestHazard200_GroupsMoveInBulkByTheirBytes(t *testing.T) {
+	integration.Only(t)
 	for size, want := range map[int64]int{100: 4 + 1024, 16*placeBytes - 1: 4 + 64, 1 << 30: 4, -1: 4} {
 		f := drainOf(t, size)
 		if got := f.movingAfter(12); got != want {
@@ -148,6 +150,7 @@ func (f *fleet) lumpsOf(d time.Duration) (groups, lumps int) {
 }
 
 func TestHazard200_BatchesBeginInLumpsAndYieldToCalls(t *testing.T) {
+	integration.Only(t)
 	const pauses = int(time.Second / lumpPause)
 	for _, c := range []struct {
 		name        string

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // object changes rows and a state as an evaluation does, and remembers every version.
@@ -59,7 +60,7 @@ func listOf(from rows.Source, space string, r rows.Range) (all []string) {
 func TestHazard340_ThePastIsWhatTheRowsWere(t *testing.T) {
 	keys := []string{"", "\x00", "\x00\x00", "\x00\x01", "\x00\xff", "a", "a\x00", "a\x00\x01b", "ab", "\xff", "\xff\xff"}
 	spaces := []string{"", "t", "t\x00i"}
-	for seed := range uint64(20) {
+	for seed := range tuning.Runs[uint64](8, 20) {
 		random, o := rand.New(rand.NewPCG(seed, 0)), newObject(Policy{Keep: 150, Limit: int64(seed%2) * 15_000})
 		key := func() []byte { return []byte(keys[random.IntN(1+random.IntN(len(keys)))]) }
 		for at := int64(1); at < 300; at += random.Int64N(2) {

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func (c *cluster) restartAll() {
@@ -184,6 +185,7 @@ func TestHazard210_ATimerLeavesAnUnloadedLeaderWithAFullDisk(t *testing.T) {
 
 // Hazard 210: a leader that can send and not receive has no quorum, although its followers hear its node.
 func TestHazard210_ATimerLeavesAnUnloadedLeaderThatHearsNobody(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ)

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // sleepyObject is an object on three nodes, which node 1 leads and which is unloaded after each call. It has a timer in an hour.
@@ -186,6 +187,7 @@ func TestHazard293_ALeaderWithoutMemoryLeavesWithATail(t *testing.T) {
 
 // A start knows only the timer in the stored mark, so a leader must not leave an earlier one in its tail.
 func TestHazard294_AnEarlierTimerMakesTheLeaderTakeASnapshot(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	o := newCrampedObject(t)
 	for range 3 { // a full tail or a check of the checksums may hide it once

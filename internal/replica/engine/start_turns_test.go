@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // restartedInTurns returns a cluster whose nodes have all started again with groups 10 and 11 in memory. Each member waits for a turn.
@@ -32,6 +33,7 @@ func restartedInTurns(t *testing.T, interval time.Duration, config group.Config)
 }
 
 func TestHazard215_ACallNeedNotWaitForTheTurnOfItsMember(t *testing.T) {
+	integration.Only(t)
 	leased := quick
 	leased.LeaseDrift = 50 * time.Millisecond
 	t.Run("without a lease", func(t *testing.T) { callBeforeTheTurn(t, quick) })

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // addLoaded starts the members of a group that begins with a state.
@@ -100,6 +101,7 @@ func TestAMemberThatHasNotStartedReadsNoState(t *testing.T) {
 
 // Members without the first state must never lead, even if they are a majority: they would begin with an empty one.
 func TestHazard61_OnlyMembersWithTheFirstStateLead(t *testing.T) {
+	integration.Only(t)
 	c := newCluster(t, 3, sumType)
 	c.addLoaded(g1, 1, 2, 3)
 	c.cutOff(1, true)

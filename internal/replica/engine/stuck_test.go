@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // Commands of a buggy machine.
@@ -77,6 +78,7 @@ func (c *cluster) awaitStuck(calls int) (stuck []watchdog.Report) {
 }
 
 func TestHazard180_ManyCommandsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
+	integration.Only(t)
 	const groups = 100
 	c, _, free := newBuggyHost(t)
 	h, healthy := c.host(1), g1+groups
@@ -154,6 +156,7 @@ func TestAQueryThatPanicsGetsThatAsItsAnswer(t *testing.T) {
 
 // Another build hangs at commands that the last one applied. The groups are unloaded with a short log, so that each load applies them again.
 func TestLoadsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
+	integration.Only(t)
 	const groups = 2 * parallelLoads
 	c, b, _ := newBuggyHost(t)
 	h, healthy, config := c.host(1), g1+groups, drowsy()

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // faulty is a store whose snapshots cannot be read while unreadable is set, wait for reads, and are not committed before goOn is closed.
@@ -148,6 +149,7 @@ func (s *inPlace) SnapshotInPlace() (func(io.Writer) error, bool, error) {
 
 // A thousand members fall asleep together. That delays no timer, and opens no file for each of them.
 func TestManyMembersAreUnloadedTogether(t *testing.T) {
+	integration.Only(t)
 	typ := newTower(&world{})
 	c := newCluster(t, 1, typ, group.RawType("sum", func() group.Machine { return new(inPlace) }))
 	stores := withFaults(c)

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // gatedStore commits snapshots as a disk store does, without its caller. While it is shut, they wait for the test.
@@ -100,6 +101,7 @@ func TestHazard217_TheLogStaysUntilTheSnapshotIsDurable(t *testing.T) {
 
 // Hazard 217: a call comes while the snapshot is written. It loses nothing, whether that succeeds or not.
 func TestHazard217_ALoadWaitsForTheSnapshot(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for _, outcome := range []error{nil, store.ErrFull, errors.New("refused")} {
 		c, commit := deferring(t)

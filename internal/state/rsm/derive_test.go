@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 type (
@@ -126,6 +127,9 @@ func TestHazard344_TheLargestCommandsCanBeUndone(t *testing.T) {
 		"ending with timers":    {repeated(mistake{Schedule: 10, RowBytes: wide}, 4), mistake{From: 39, Schedule: 2, End: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "overwriting wide rows" {
+				integration.Only(t)
+			}
 			a := newArchive(t, feature.Newest)
 			for _, earlier := range c.before {
 				call(a, commit, earlier)

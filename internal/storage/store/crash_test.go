@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func copyFolder(t testing.TB, dir string) string {
@@ -398,6 +400,7 @@ func populated(t testing.TB) (dir string, history []string) {
 // wrong data, and never ends the process. The one exception is the newest meta page: if it is
 // damaged, the database looks as if the process had crashed before it wrote that page.
 func TestHazard48_DamagedPages(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	dir, history := populated(t)
 	path := filepath.Join(dir, databaseName)

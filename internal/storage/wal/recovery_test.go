@@ -259,6 +259,7 @@ func TestReadersSeeAWholeLogWhileItIsCutMovedAndRecycled(t *testing.T) {
 }
 
 func TestAMemberWithoutEntriesCostsLessThan200Bytes(t *testing.T) {
+	integration.Only(t)
 	fs := crashfs.New()
 	l := open(t, "wal", Options{FS: fs, SegmentBytes: 16 << 20})
 	const n = 200_000

@@ -16,7 +16,7 @@ var (
 // firstStates is how far a search goes that is not to be complete; raceStates where
 // the race detector looks on.
 const (
-	firstStates = 30_000
+	firstStates = 15_000
 	raceStates  = 10_000
 )
 

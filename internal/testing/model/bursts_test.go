@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
@@ -37,6 +38,7 @@ func reach(t *testing.T, missing []string, newModel func(count func(map[string]i
 }
 
 func TestBurstsReachAllPathsOfDirectTransactions(t *testing.T) {
+	integration.Only(t)
 	var features model.Features
 	if err := features.Set("bursts,upgrades,keys,errors,faults,restores"); err != nil {
 		t.Fatal(err)
@@ -48,6 +50,7 @@ func TestBurstsReachAllPathsOfDirectTransactions(t *testing.T) {
 }
 
 func TestBurstsMeetReadsOfThePastAndRewinds(t *testing.T) {
+	integration.Only(t)
 	paths := append(crossed("", sim.AfterUpgrade), sim.DirectVotes+sim.DuringRewind)
 	reach(t, paths, func(count func(map[string]int64)) driver.Runner {
 		return past.New(sim.CountingPast(nil, count), past.Bursts)

@@ -4,11 +4,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
 func TestTheModelReachesEdits(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	var counts map[string]int64
 	filling := sim.CountingModel(nil, func(of map[string]int64) { counts = of })

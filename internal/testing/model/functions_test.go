@@ -4,12 +4,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
 func TestTheModelReachesFunctions(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holds := []string{"meet a call while they hold", "die while they hold", "outlast a hold"}
 	for _, c := range []struct {
@@ -41,6 +43,7 @@ func TestTheModelReachesFunctions(t *testing.T) {
 }
 
 func TestFunctionsMeetReadsOfThePastAndRewinds(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	missing := []string{"functions that run again", "functions that run beside a rewind"}
 	for s := uint64(0); len(missing) > 0; s++ {

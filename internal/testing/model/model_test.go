@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/model/deploys"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
@@ -19,7 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
-// found has seeds that once failed, by target.
+// found has seeds that once failed, by target. The quick tests leave them out.
 var found = map[string][]uint64{
 	"grouptest": {7100812, 722002682, 1491110841}, "grouptest-tables": {563562062, 3056123542},
 	"indexes": {623057721, 909278696, 10913924},
@@ -36,7 +37,10 @@ func init() { flag.Var(&focus, "features", "give each case just these features")
 
 func search(t *testing.T, m driver.Runner, few, many uint64) {
 	t.Parallel()
-	s := driver.Search{First: seed.Of(t), Count: cmp.Or(*seedCount, tuning.Runs(few, many)), Pinned: found[m.String()]}
+	s := driver.Search{First: seed.Of(t), Count: cmp.Or(*seedCount, tuning.Runs(few, many))}
+	if pinned := found[m.String()]; pinned != nil && integration.Enabled(t) {
+		s.Pinned = pinned
+	}
 	if *seedCount == 0 {
 		s.ShrinkRuns = 50
 	}
@@ -49,29 +53,30 @@ func runSeeds(t *testing.T, target model.Target, few, many uint64) {
 	search(t, model.New(target, focus), few, many)
 }
 
-func TestHazard234_Grouptest(t *testing.T) { runSeeds(t, model.Grouptest, 50, 200) }
+func TestHazard234_Grouptest(t *testing.T) { runSeeds(t, model.Grouptest, 20, 200) }
 func TestHazard234_Simulator(t *testing.T) { runSeeds(t, sim.Model(nil), 1, 8) }
-func TestHazard234_Client(t *testing.T)    { runSeeds(t, model.Client, 2, 4) }
-func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 2, 4) }
+func TestHazard234_Client(t *testing.T)    { runSeeds(t, model.Client, 1, 4) }
+func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 1, 4) }
 
-func TestHazard234_GrouptestTables(t *testing.T) { runSeeds(t, model.Grouptest.WithTables(), 25, 200) }
-func TestHazard234_SimulatorTables(t *testing.T) { runSeeds(t, sim.Model(nil).WithTables(), 2, 8) }
+func TestHazard234_GrouptestTables(t *testing.T) { runSeeds(t, model.Grouptest.WithTables(), 10, 200) }
+func TestHazard234_SimulatorTables(t *testing.T) { runSeeds(t, sim.Model(nil).WithTables(), 1, 8) }
 func TestHazard234_ClientTables(t *testing.T)    { runSeeds(t, model.Client.WithTables(), 1, 4) }
 
 func TestHazard234_Deploys(t *testing.T) {
-	search(t, deploys.New(sim.Deploys(nil), deploys.Theme(*theme)), 3, 24)
+	search(t, deploys.New(sim.Deploys(nil), deploys.Theme(*theme)), 2, 24)
 }
 
 func TestHazard340_History(t *testing.T) {
-	search(t, past.New(sim.Past(nil), past.Theme(*theme)), 2, 24)
+	search(t, past.New(sim.Past(nil), past.Theme(*theme)), 1, 24)
 }
 
 func TestHazard360_Indexes(t *testing.T) {
-	search(t, indexes.New(sim.Indexes(nil), indexes.Theme(*theme)), 3, 24)
+	search(t, indexes.New(sim.Indexes(nil), indexes.Theme(*theme)), 1, 24)
 }
 
 // A timer whose key was refused never fired, because its first evaluation had put off the items of the entry.
 func TestHazard360_ATimerInAnObjectWithHistory(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	if f := indexes.New(sim.Indexes(nil), "rewinds").Try(5); !f.Passing() {
 		t.Error(f)

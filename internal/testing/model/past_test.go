@@ -3,6 +3,7 @@ package model_test
 import (
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
@@ -14,6 +15,7 @@ type pastCase struct {
 
 // Together, these seeds reach all that the model crosses with history.
 func TestTheCasesOfHistoryReachEverything(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	reached := make(map[string]int)
 	try := func(c pastCase) {
@@ -61,6 +63,7 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 }
 
 func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for _, c := range []pastCase{
 		{past.Lives, 1},         // a read misses an object that is created meanwhile

@@ -3,11 +3,13 @@ package model_test
 import (
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
 func TestTheModelReachesScansUnderFaults(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	var features model.Features
 	if err := features.Set("tables,streams,scans,faults,builds,ending,restores,transactions"); err != nil {

@@ -3,11 +3,13 @@ package model_test
 import (
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
 func TestTheModelReachesAMultiKeyIndexDuringDeploys(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	var features model.Features
 	if err := features.Set("tables,builds,keys,ending,faults"); err != nil {

@@ -127,6 +127,7 @@ func listed(t *testing.T, root string) (map[string]listedPackage, map[string]str
 // TestMutantsCompile: a mutant that the compiler finds is not caught by a test. It checks the bodies of functions only in the mutant's
 // file. The others cannot break: TestSchemataOfAllMutantsCompile shows that no mutant changes a declaration.
 func TestMutantsCompile(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	root := moduleRoot(t)
 	packages, exports := listed(t, root)

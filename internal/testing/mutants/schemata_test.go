@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // sample is a module with functions of every form.
@@ -131,6 +133,7 @@ var sampleMutants = []struct {
 // TestSchemata: in one build each bug alone does what it does in a build of its
 // own, and without any the program is as it was.
 func TestSchemata(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	root, dir := t.TempDir(), t.TempDir()
 	for file, text := range sample {
@@ -227,6 +230,7 @@ func TestSchemataNamesTheMutant(t *testing.T) {
 
 // TestNothingOfSchemataInTheTree: no package of the module asks which bug is on.
 func TestNothingOfSchemataInTheTree(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	cmd := exec.Command("go", "list", "-deps", "./...")
 	cmd.Dir = moduleRoot(t)
@@ -241,6 +245,7 @@ func TestNothingOfSchemataInTheTree(t *testing.T) {
 
 // TestSchemataOfAllMutantsCompile: all mutants go into one build.
 func TestSchemataOfAllMutantsCompile(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	root := moduleRoot(t)
 	s, err := NewSchemata(root, t.TempDir(), All(), nil)

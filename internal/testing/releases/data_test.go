@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // answers is the file answers.json of a release: what its data must give.
@@ -82,12 +83,14 @@ func TestData(t *testing.T) {
 		must(t, json.Unmarshal(text, &a))
 
 		t.Run(r.Name+"/folders", func(t *testing.T) {
+			slowUnlessNewest(t, r)
 			t.Parallel()
 			f := &testFleet{t: t, dir: Unpack(t, filepath.Join(r.Dir, "folders.tar.gz"))}
 			f.start(a.Killed.Add(time.Minute))
 			f.check(a)
 		})
 		t.Run(r.Name+"/backups", func(t *testing.T) {
+			integration.Only(t)
 			t.Parallel()
 			dir := Unpack(t, filepath.Join(r.Dir, "backups.tar.gz"))
 			var chain []io.Reader
@@ -102,6 +105,14 @@ func TestData(t *testing.T) {
 			must(t, err)
 			f.check(a)
 		})
+	}
+}
+
+// slowUnlessNewest leaves all releases but the newest to the slow tests.
+func slowUnlessNewest(t *testing.T, r Release) {
+	t.Helper()
+	if all := All(t); r != all[len(all)-1] {
+		integration.Only(t)
 	}
 }
 

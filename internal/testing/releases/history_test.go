@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // The history that a release stored can be read, continued and rewound, and the rewind that it had begun is completed.
@@ -19,6 +20,7 @@ func TestDataOfHistory(t *testing.T) {
 	t.Parallel()
 	for _, r := range From(t, 5) {
 		t.Run(r.Name+"/folders", func(t *testing.T) {
+			slowUnlessNewest(t, r)
 			t.Parallel()
 			f, a := openHistory(t, r)
 			f.run(a.Reads)
@@ -32,6 +34,7 @@ func TestDataOfHistory(t *testing.T) {
 			f.run(a.Later)
 		})
 		t.Run(r.Name+"/objects that were unloaded before their first command", func(t *testing.T) {
+			integration.Only(t)
 			t.Parallel()
 			f, a := openHistory(t, r)
 			for _, name := range []string{"empty/never called", "empty/called late", "empty/only read"} {
@@ -46,6 +49,7 @@ func TestDataOfHistory(t *testing.T) {
 			}
 		})
 		t.Run(r.Name+"/backups", func(t *testing.T) {
+			slowUnlessNewest(t, r)
 			t.Parallel()
 			a := historyAnswers(t, r)
 			backup, err := os.Open(filepath.Join(Unpack(t, filepath.Join(r.Dir, "history", "backups.tar.gz")), "full.backup"))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/fleetage"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // tableBackups are a chain, the newest first. The format is the number in the first line of a file.
@@ -34,12 +35,14 @@ func TestDataOfTables(t *testing.T) {
 		must(t, json.Unmarshal(text, &a))
 
 		t.Run(r.Name+"/folders", func(t *testing.T) {
+			slowUnlessNewest(t, r)
 			t.Parallel()
 			f := &testFleet{t: t, dir: Unpack(t, filepath.Join(dir, "folders.tar.gz")), types: libraryTypes()}
 			f.start(a.Killed.Add(time.Minute))
 			f.checkTables(a)
 		})
 		t.Run(r.Name+"/backups", func(t *testing.T) {
+			integration.Only(t)
 			t.Parallel()
 			f := &testFleet{t: t, dir: t.TempDir(), types: libraryTypes(), restored: true}
 			f.start(a.Killed.Add(time.Minute))

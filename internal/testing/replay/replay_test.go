@@ -17,7 +17,7 @@ var (
 
 const (
 	digestFile                = "testdata/digests.txt" // line n has the digest of seed n
-	quickSeeds, recordedSeeds = 40, 1000
+	quickSeeds, recordedSeeds = 20, 1000
 )
 
 func TestMain(m *testing.M) {

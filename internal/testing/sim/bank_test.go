@@ -3,10 +3,13 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // Transactions, messages and keys hold while whole nodes fail, and in a fleet that restores a backup of that time.
 func TestHazard233_ABankKeepsItsCoinsAndLetters(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, 2, []string{"calls of the bank", "letters", "banks restored", DirectVotes}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs
@@ -31,6 +34,7 @@ func TestABankWithTransactionFunctions(t *testing.T) {
 
 // Transactions and their keys hold while the nodes are upgraded from release 5, after which transfers are direct.
 func TestABankIsUpgraded(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, 1, []string{"transfers repeated after the upgrade", DirectVotes}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs

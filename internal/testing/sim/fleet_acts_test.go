@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
@@ -55,6 +56,7 @@ func TestHazard47_TheSafetyHoldStopsMoves(t *testing.T) {
 
 // Objects are unloaded before their first command, and builds with other fields load them. No node reports dropped fields.
 func TestHazard169_UnusedObjectsDropNoFields(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, tuning.Runs[uint64](1, 3), []string{"rollbacks", "loads"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 120*seed+6, AllFaults, Sound) // the builds differ in a field

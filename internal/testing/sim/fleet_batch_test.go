@@ -8,12 +8,14 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // Idle groups move while nodes crash in the middle of their batches, messages are lost, and clients call.
 func TestHazard305_BatchesOfMovesSurviveFaults(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, tuning.Runs[uint64](2, 9), []string{"members moved in batches", "batches upset", "calls during batches"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs
@@ -26,6 +28,7 @@ func TestHazard305_BatchesOfMovesSurviveFaults(t *testing.T) {
 }
 
 func TestTheModelMovesGroupsInBatches(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	target, moved := Model(nil), int64(0)
 	start := target.Start
@@ -132,6 +135,7 @@ func (w *weighed) empty(drain bool) moveWork {
 }
 
 func TestHazard306_TheWorkOfAMove(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	const moves = idleGroups * 3 / 4
 	t.Run("a repair loads nothing", func(t *testing.T) {

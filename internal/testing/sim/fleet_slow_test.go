@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
@@ -20,6 +21,7 @@ func TestHazard250_ASlowNodeStepsBack(t *testing.T) {
 }
 
 func TestFleetsWithASlowDiskHold(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for seed := range max(1, *fleetSeeds) {
 		p := NewPlan(Fleets, seed+1, AllFaults, Sound)

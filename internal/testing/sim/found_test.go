@@ -10,6 +10,7 @@ import (
 // Seeds that a search once found to fail stay in the tests. A seed gives another run when the code changes, so each bug also has a
 // test of its own.
 func TestSeedsThatFailedHold(t *testing.T) {
+	integration.Only(t)
 	for _, found := range []struct {
 		level Level
 		seed  uint64

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
@@ -27,6 +28,7 @@ func TestHazard169_FieldsOfOtherBuildsAreKept(t *testing.T) {
 
 // On whole nodes, objects are also watched, moved, unloaded, backed up and restored.
 func TestObjectsHoldInFleets(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	wanted := []string{"deploys", "errors of objects", "timers of objects", "watched", "fleets restored"}
 	holdUntil(t, 2, wanted, func(seed uint64) Plan {

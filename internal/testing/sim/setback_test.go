@@ -3,11 +3,14 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // The database or the log of a node is put back from an older copy, or a snapshot is damaged, while groups are unloaded. Nothing that was
 // acknowledged is lost, no member that forgot something goes on, and the fleet returns to full strength without an operator.
 func TestHazard139_DamageAndSetBacksHeal(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, 4, []string{"database set back", "log set back", "snapshot damaged", "rebuilt", "loads"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs

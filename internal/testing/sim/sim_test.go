@@ -69,12 +69,18 @@ func TestGroupsHold(t *testing.T) {
 func TestFleetsHold(t *testing.T) {
 	t.Parallel()
 	for seed := range max(3, *fleetSeeds) {
-		hold(t, NewPlan(Fleets, seed, AllFaults, Sound))
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if seed > 0 && *fleetSeeds == 0 {
+				integration.Only(t)
+			}
+			hold(t, NewPlan(Fleets, seed, AllFaults, Sound))
+		})
 	}
 }
 
 // The same plan leaves the same trace, down to every message, and the same result.
 func TestAPlanGivesOneRun(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	plans := []Plan{NewPlan(Fleets, 3, AllFaults, Sound)}
 	for seed := range tuning.Runs[uint64](4, 10) {

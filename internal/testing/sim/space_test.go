@@ -74,6 +74,7 @@ func TestHazard283_ADrainWaitsForRoomAndSaysSo(t *testing.T) {
 }
 
 func TestHazard283_AMoveThatWasPlannedWithOldFiguresStopsNoGroup(t *testing.T) {
+	integration.Only(t)
 	s := smallFleet(t, 4, 3, 8, 8, 8, 8)
 	s.Wait(25 * time.Second)
 	s.leaveFree(3, 24)

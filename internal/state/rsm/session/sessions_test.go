@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
@@ -211,6 +212,7 @@ func TestAnswersMakeRoomAndAreNotAppliedAgain(t *testing.T) {
 // TestALargestTableCanBeReadAgain: if a snapshot could not be read because of its session table, all members of the
 // group would fail.
 func TestALargestTableCanBeReadAgain(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes 300 MB")

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // heldCompactions is a small volume. It reports each file that a compaction creates, and holds that up until release.
@@ -37,6 +39,7 @@ func (heldCompactions) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 func TestNeitherCloseNorOpenWaitsForACompaction(t *testing.T) {
+	integration.Only(t)
 	const count = 20_000 // they fill several files
 	f := newFolder(t.TempDir())
 	k := open(t, f)
@@ -64,6 +67,7 @@ func TestNeitherCloseNorOpenWaitsForACompaction(t *testing.T) {
 }
 
 func TestAnEraseMayBeCanceledAtAnyTime(t *testing.T) {
+	integration.Only(t)
 	k := open(t, newFolder(t.TempDir()))
 	for limit := time.Duration(0); limit < 20*time.Millisecond; limit += limit/4 + 50*time.Microsecond {
 		must(t, write(k, "a", 1, 0, 2000))

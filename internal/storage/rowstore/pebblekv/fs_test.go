@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func newStore(f *Folder) *rowstore.Store {
@@ -124,6 +125,7 @@ func TestAStartNeedsNoSpaceForAStoreThatWasNeverCreated(t *testing.T) {
 }
 
 func TestAStartWithoutFileDescriptorsFailsAndQuarantinesNothing(t *testing.T) {
+	integration.Only(t)
 	f := storeImage(t).folder(t)
 	f.FS = errorfs.Wrap(f.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpOpen && isTable(op.Path) {

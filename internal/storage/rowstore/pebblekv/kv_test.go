@@ -228,6 +228,7 @@ func TestAStartListsTheSetsAroundADamagedOne(t *testing.T) {
 }
 
 func TestAnEraseGoesOnBesideADamagedSet(t *testing.T) {
+	integration.Only(t)
 	const sets = 12
 	f := newFolder(t.TempDir())
 	k := open(t, f)

@@ -8,9 +8,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func TestAStartReadsMoreTablesThanTheProcessMayOpen(t *testing.T) {
+	integration.Only(t)
 	const sets, limit = 200, 64
 	inMemory := image{}.folder(t)
 	k := open(t, inMemory)
