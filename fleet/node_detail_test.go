@@ -1,6 +1,7 @@
 package fleet_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/fleet"
@@ -21,9 +22,16 @@ func TestARestartedNodeIsLateUntilItHasEntered(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer node.Close()
-	if d, err := node.NodeDetail(t.Context(), "a"); err != nil || d.Late == 0 {
-		t.Errorf("before Activate: %+v, %v", d, err)
-	}
+	eventually(t, "the node finds itself in its catalog", func() bool { // Open does not wait until the log is replayed
+		d, err := node.NodeDetail(t.Context(), "a")
+		if errors.Is(err, fleet.ErrNoNode) {
+			return false
+		}
+		if err != nil || d.Late == 0 {
+			t.Errorf("before Activate: %+v, %v", d, err)
+		}
+		return true
+	})
 	if err := node.Activate(t.Context(), "z"); err != nil {
 		t.Fatal(err)
 	}
