@@ -38,12 +38,15 @@ func (w *world) runDegraded() {
 		w.unhealed("a majority is up and finds no leader within five election timeouts: %s", w.describeGroups())
 		return
 	}
-	if !w.trustLinks() && !w.runUntil(w.now+int64(linksRecoverWithin), w.trustLinks) {
-		w.unhealed("a link still counts as broken %v after the faults have ended", linksRecoverWithin)
-		return
-	}
 	rest := int64(4 * w.plan.longestTimeout())
-	w.runUntil(w.now+rest, never)
+	w.runUntil(w.now+rest, never) // the verdict on a link that broke just before the healing comes with a later heartbeat
+	if !w.trustLinks() {
+		if !w.runUntil(w.now+int64(linksRecoverWithin), w.trustLinks) {
+			w.unhealed("a link still counts as broken %v after the faults have ended", linksRecoverWithin)
+			return
+		}
+		w.runUntil(w.now+rest, never)
+	}
 	leads := make(map[*groupModel]leadership)
 	for _, g := range w.groups {
 		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() && !w.stepsBack(n) {

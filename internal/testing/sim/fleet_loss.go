@@ -107,7 +107,11 @@ func (f *fleetRun) flipBit() {
 	}
 	n.disk.damaged = true
 	if running {
-		f.after(time.Duration(f.about(5*time.Second)), func() { f.restart(n) })
+		f.after(time.Duration(f.about(5*time.Second)), func() {
+			if !f.healing { // the healing has restarted it, and a later crash would hit the checks
+				f.restart(n)
+			}
+		})
 	}
 }
 

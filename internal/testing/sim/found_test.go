@@ -46,6 +46,8 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 356157072},  // delays had made a link lossy, and its leader rightly handed over to a node that came back
 		{Groups, 909280955},  // the last report of a former peer vouched for a node that was down
 		{Fleets, 909278672},  // the check gave two rooms that began at the same time the same identity
+		{Groups, 838615874},  // the check looked at the links one heartbeat before a link that had broken twice was avoided
+		{Fleets, 838615840},  // the simulator restarted a node with a flipped bit a second time, during the last checks
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute
