@@ -18,6 +18,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 )
@@ -241,7 +242,7 @@ func writeNew(path string, write func(io.Writer) error) error {
 func writeOver(path string, write func(io.Writer) error) error {
 	// The name is random: in a container, a process that was killed had the same id as this one.
 	err := backup.WriteFile(fmt.Sprintf("%s.%d.tmp", path, rand.Uint32()), func(w io.Writer) (string, error) { return path, write(w) })
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if oserror.Is(err, syscall.ENOSPC, syscall.EDQUOT) {
 		return usagef("make room, or write the backup to another volume", "%v", err)
 	}
 	if unusable := (*fs.PathError)(nil); errors.As(err, &unusable) {

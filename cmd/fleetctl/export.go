@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 )
 
 const formatSQLite = "sqlite"
@@ -125,7 +126,7 @@ func export(ctx context.Context, path, format string, from relation.Source, scan
 		return usagef("give a path in a directory that exists and can be written", "%v", err)
 	}
 	defer os.RemoveAll(dir)
-	lock, err := os.Open(dir)
+	lock, err := vfs.OpenFile(dir, os.O_RDONLY) // it is renamed while it is open
 	if err != nil {
 		return err
 	}
@@ -149,7 +150,7 @@ func export(ctx context.Context, path, format string, from relation.Source, scan
 	if _, err := os.Lstat(path); err == nil {
 		return usagef("give another name", "%s was created during the export", path)
 	}
-	if err := os.Rename(result, path); err != nil {
+	if err := vfs.Rename(result, path); err != nil {
 		return err
 	}
 	return syncPath(filepath.Dir(path))
@@ -179,7 +180,10 @@ func removeAbandoned(path string) {
 }
 
 func syncPath(path string) error {
-	f, err := os.Open(path)
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return vfs.SyncDir(path)
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0) // Windows syncs only what is open for writing
 	if err != nil {
 		return err
 	}

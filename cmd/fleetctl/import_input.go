@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"hash"
@@ -17,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
 	"github.com/raftfleet/raftfleet/internal/admin/sqlquery"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 )
 
 // An input has the rows for one table.
@@ -177,7 +179,7 @@ func (in *inputs) open(path string) (*os.File, error) {
 		}
 		stream = f
 	}
-	f, err := os.CreateTemp("", "fleetctl-import-")
+	f, err := vfs.OpenFile(filepath.Join(os.TempDir(), "fleetctl-import-"+rand.Text()), os.O_RDWR|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 )
 
 // resumeTime is a little less than for how long objects remember the last batches of an import.
@@ -114,7 +115,7 @@ func (n *importNotes) save() error {
 	if err != nil {
 		return err
 	}
-	return os.Rename(n.file+".new", n.file)
+	return vfs.Rename(n.file+".new", n.file)
 }
 
 // notedColumns returns the columns in the form that release 5 has hashed, so that its interrupted imports can continue.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -149,6 +150,9 @@ func (k *keyboard) Read(p []byte) (int, error) {
 // cacheFile returns the path of a file that only saves the user work. Its directory may not exist yet. It is "" if the user has no home.
 func (a *app) cacheFile(name string) string {
 	if dir := a.env("XDG_CACHE_HOME"); dir != "" {
+		return filepath.Join(dir, "raftfleet", name)
+	}
+	if dir := a.env("LOCALAPPDATA"); dir != "" && runtime.GOOS == "windows" {
 		return filepath.Join(dir, "raftfleet", name)
 	}
 	if home := a.env("HOME"); home != "" {

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/transport/adminurl"
 )
 
@@ -196,7 +197,7 @@ func (c *Client) transportError(err error, sent, changes bool) error {
 		out.Remedy = "renew the node's certificate; the node reads it again by itself"
 	case errors.As(err, &unknown):
 		out.Remedy = "give the authority that signed the node's certificate with --ca"
-	case !changes && sent && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
+	case !changes && sent && (errors.Is(err, io.EOF) || oserror.Is(err, syscall.ECONNRESET)):
 		out.Remedy = "check that this is the admin address of a node: something else may be listening there"
 	case sent && changes:
 		out = newError(KindUnknownOutcome, kinds[KindUnknownOutcome].remedy, fmt.Sprintf("the node at %s took the request and did not answer, so it may have been done: %v", c.base, err))

@@ -2,11 +2,12 @@
 package oslimit
 
 import (
-	"errors"
 	"syscall"
+
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 )
 
 // DiskFull reports whether err means that a disk, or this user's quota on it, is full.
 func DiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return oserror.Is(err, syscall.ENOSPC, syscall.EDQUOT)
 }

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 )
 
 // Storage has files by path.
@@ -113,7 +115,7 @@ func notUnderstood(err error) bool { return errors.Is(err, ErrNotBackup) || erro
 // WriteFile writes a file with a temporary path. When write has succeeded and all is durable, the file gets the path that write returns.
 // The temporary path must be free: others could read the backup through a file or a link that they left there.
 func WriteFile(temporary string, write func(io.Writer) (path string, err error)) error {
-	return writeFile(temporary, write, os.Rename)
+	return writeFile(temporary, write, vfs.Rename)
 }
 
 // WriteNewFile is like WriteFile, but does not replace a file that has the path. The error is then fs.ErrExist.
@@ -128,7 +130,7 @@ func WriteNewFile(temporary string, write func(io.Writer) (path string, err erro
 			return err
 		}
 		reserved.Close()
-		if err = os.Rename(from, to); err != nil {
+		if err = vfs.Rename(from, to); err != nil {
 			os.Remove(to)
 		}
 		return err
@@ -156,13 +158,9 @@ func writeFile(temporary string, write func(io.Writer) (path string, err error),
 			return err
 		}
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
 	// Some network and FUSE file systems cannot sync a directory.
-	if err = dir.Sync(); errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		err = nil
+	if err = vfs.SyncDir(filepath.Dir(path)); errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return nil
 	}
-	return errors.Join(err, dir.Close())
+	return err
 }

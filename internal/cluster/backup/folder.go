@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 )
 
 // A folder has the files of a Schedule, and perhaps those of other nodes.
@@ -29,7 +31,17 @@ type folder interface {
 
 type localFolder struct{ dir, node string }
 
-func (l localFolder) path(f file) string { return filepath.Join(l.dir, f.stem+f.kind) }
+// escapedColon stands for a colon in file names on Windows, where a colon would name a hidden stream of another file. It is the only
+// character of a node's name that Windows forbids and that a stem does not escape.
+const escapedColon = "%3A"
+
+func (l localFolder) path(f file) string {
+	name := f.stem + f.kind
+	if runtime.GOOS == "windows" {
+		name = strings.ReplaceAll(name, ":", escapedColon)
+	}
+	return filepath.Join(l.dir, name)
+}
 
 func (l localFolder) prepare(context.Context) error { return os.MkdirAll(l.dir, 0o700) }
 
@@ -47,9 +59,13 @@ func (l localFolder) list(context.Context) (files []file, err error) {
 		if err != nil { // another node has just removed it
 			continue
 		}
+		name := e.Name()
+		if runtime.GOOS == "windows" {
+			name = strings.ReplaceAll(name, escapedColon, ":")
+		}
 		var found file
 		for _, kind := range []string{incomplete, complete, unfinished} {
-			stem, has := strings.CutSuffix(e.Name(), kind)
+			stem, has := strings.CutSuffix(name, kind)
 			// The name of this node may end like a kind.
 			if f, ok := parseStem(stem, kind, info.Size()); has && ok && (found.stem == "" || f.node == l.node) {
 				found = f
@@ -63,7 +79,7 @@ func (l localFolder) list(context.Context) (files []file, err error) {
 }
 
 func (l localFolder) open(_ context.Context, f file) (io.ReadCloser, error) {
-	return os.Open(l.path(f))
+	return vfs.OpenFile(l.path(f), os.O_RDONLY)
 }
 
 func (l localFolder) remove(_ context.Context, f file) error {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/storage/incarnation"
@@ -139,7 +140,7 @@ func (b *Bootstrap) elsewhere(ctx context.Context, node ident.NodeID, start iden
 // connection instead, if its machine runs.
 func unreachable(err error) bool {
 	var e net.Error
-	return errors.As(err, &e) && e.Timeout() || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
+	return errors.As(err, &e) && e.Timeout() || oserror.Is(err, syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.ETIMEDOUT)
 }
 
 // refused stops this process after another node refused to accept it as its node.

@@ -175,14 +175,14 @@ func (n *Node) Kill() {
 	}
 }
 
-// Stop sends SIGTERM and waits until the process has ended. If ctx ends first, the process
+// Stop sends SIGTERM, or Ctrl+Break on Windows, and waits until the process has ended. If ctx ends first, the process
 // still runs. A nonzero exit code is an error.
 func (n *Node) Stop(ctx context.Context) error {
 	p := n.current()
 	if p == nil {
 		return nil
 	}
-	if err := p.signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := p.terminate(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("localfleet: stop node %s: %w", n.Name, err)
 	}
 	select {
@@ -198,25 +198,6 @@ func (n *Node) Stop(ctx context.Context) error {
 
 // Signal sends a signal to the process, which must have been started.
 func (n *Node) Signal(s syscall.Signal) error { return n.current().signal(s) }
-
-// Pause stops the process with SIGSTOP. Its connections stay open.
-func (n *Node) Pause() error { return n.freeze(syscall.SIGSTOP, true) }
-
-// Continue ends a Pause.
-func (n *Node) Continue() error { return n.freeze(syscall.SIGCONT, false) }
-
-func (n *Node) freeze(s syscall.Signal, paused bool) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.process == nil {
-		return fmt.Errorf("localfleet: node %s was never started", n.Name)
-	}
-	if err := n.process.signal(s); err != nil {
-		return fmt.Errorf("localfleet: send %s to node %s: %w", s, n.Name, err)
-	}
-	n.paused = paused
-	return nil
-}
 
 // Restart kills the process if it runs, starts the node again with its data, and waits
 // until it is active.

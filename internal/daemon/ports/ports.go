@@ -32,11 +32,13 @@ var block struct {
 func Free() (string, error) {
 	block.Lock()
 	defer block.Unlock()
+	var last error
 	for range 1000 {
 		if block.next == block.end {
 			first := firstPort + blockSize*rand.IntN((lastPort-firstPort)/blockSize)
 			owner, err := net.Listen("tcp", address(first))
 			if err != nil {
+				last = err
 				continue
 			}
 			block.next, block.end = first+1, first+blockSize
@@ -44,11 +46,11 @@ func Free() (string, error) {
 		}
 		addr := address(block.next)
 		block.next++
-		if isFree(addr) {
+		if last = tryListen(addr); last == nil {
 			return addr, nil
 		}
 	}
-	return "", fmt.Errorf("%w between %d and %d", errNoPort, firstPort, lastPort)
+	return "", fmt.Errorf("%w between %d and %d: %w", errNoPort, firstPort, lastPort, last)
 }
 
 // ForTest returns a free address, or ends the test t.
@@ -66,16 +68,15 @@ func ForTest(t interface {
 
 func address(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-func isFree(addr string) bool {
+func tryListen(addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return false
+		return err
 	}
 	defer l.Close()
 	p, err := net.ListenPacket("udp", addr)
 	if err != nil {
-		return false
+		return err
 	}
-	p.Close()
-	return true
+	return p.Close()
 }

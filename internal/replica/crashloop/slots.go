@@ -4,12 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
-	"runtime"
 	"runtime/debug"
 	"sync/atomic"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
@@ -31,6 +27,7 @@ const (
 type slots struct {
 	memory []byte
 	broken atomic.Bool
+	mapped mappingLock // held for reading during each write to memory
 }
 
 // mapSlots empties the file, and maps it. A file that exists needs no new space.
@@ -42,7 +39,7 @@ func mapSlots(path string) (*slots, error) {
 	_, err = f.WriteAt(make([]byte, slotCount*slotBytes), 0)
 	var memory []byte
 	if err == nil {
-		memory, err = unix.Mmap(int(f.Fd()), 0, slotCount*slotBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+		memory, err = mapFile(f, slotCount*slotBytes)
 	}
 	return &slots{memory: memory}, errors.Join(err, f.Close())
 }
@@ -65,6 +62,8 @@ func (s *slots) survive(before bool) {
 }
 
 func (s *slots) Set(t watchdog.Token, g ident.GroupID, k watchdog.Kind, operation []byte, at watchdog.Position) {
+	s.mapped.RLock()
+	defer s.mapped.RUnlock()
 	b := s.of(t)
 	if b == nil {
 		return
@@ -83,21 +82,14 @@ func (s *slots) Set(t watchdog.Token, g ident.GroupID, k watchdog.Kind, operatio
 }
 
 func (s *slots) SetGrowing(t watchdog.Token, growing bool) {
+	s.mapped.RLock()
+	defer s.mapped.RUnlock()
 	if b := s.of(t); b != nil {
 		defer s.survive(debug.SetPanicOnFault(true))
 		if b[2] = 0; growing {
 			b[2] = 1
 		}
 	}
-}
-
-// close replaces the mapping by one without access, which needs no memory. If it freed the addresses, a call that returns just now could
-// write to whatever gets them next.
-func (s *slots) close() error {
-	s.broken.Store(true)
-	_, err := unix.MmapPtr(-1, 0, unsafe.Pointer(&s.memory[0]), uintptr(len(s.memory)), unix.PROT_NONE, unix.MAP_FIXED|unix.MAP_PRIVATE|unix.MAP_ANON)
-	runtime.AddCleanup(s, func(memory []byte) { _ = unix.Munmap(memory) }, s.memory)
-	return err
 }
 
 // lastCall is a call that ran when a process ended.

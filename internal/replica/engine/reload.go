@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -174,7 +175,7 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 		config := m.disk.SavedConfig()
 		m.expectSuccessor(info.Term, config.All())
 	}
-	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) { // too many open files: that passes
+	if oserror.Is(err, syscall.EMFILE, syscall.ENFILE) { // too many open files: that passes
 		m.succession.wakeOthers(m)
 		h.failLoad(g, fmt.Errorf("group %q: load its member: %w: %w", u.Name, err, ErrStopped))
 		return

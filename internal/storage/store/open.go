@@ -16,6 +16,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/base/oslimit"
 	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 )
@@ -244,7 +245,7 @@ func createDatabase(dir string, id Identity) error {
 	if err := cmp.Or(err, db.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(path, filepath.Join(dir, databaseName)); err != nil {
+	if err := vfs.Rename(path, filepath.Join(dir, databaseName)); err != nil {
 		return err
 	}
 	return vfs.SyncDir(dir)
@@ -329,8 +330,12 @@ func examineBuckets(tx *bbolt.Tx, want uint32) (id Identity, checkpoint bool, er
 // folderError explains why a folder cannot be used.
 func folderError(dir string, err error) error {
 	switch {
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		return fmt.Errorf("%w: let this user (uid %d) write to %s, or choose another folder: %w", ErrUnwritable, os.Getuid(), dir, err)
+	case errors.Is(err, fs.ErrPermission), oserror.Is(err, syscall.EROFS):
+		user := "this user"
+		if uid := os.Getuid(); uid >= 0 { // Windows has none
+			user = fmt.Sprintf("this user (uid %d)", uid)
+		}
+		return fmt.Errorf("%w: let %s write to %s, or choose another folder: %w", ErrUnwritable, user, dir, err)
 	case errors.Is(err, syscall.ENOTDIR):
 		return fmt.Errorf("%w: a file is in the way: choose another folder: %w", ErrForeign, err)
 	case oslimit.DiskFull(err):

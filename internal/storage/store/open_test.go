@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -75,7 +76,7 @@ func TestOpenMakesAndKeepsOneNode(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b", "data")
 	d := openTest(t, dir)
 	id := d.Identity()
-	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
+	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 && runtime.GOOS != "windows" {
 		t.Fatal(info.Mode(), err)
 	}
 	id.Fleet = 42
@@ -182,8 +183,8 @@ func TestUnwritableFolder(t *testing.T) {
 		wantError(t, err, ErrUnwritable)
 		wantError(t, err, cause)
 	}
-	if os.Getuid() == 0 {
-		t.Skip("root writes everywhere")
+	if os.Getuid() == 0 || runtime.GOOS == "windows" {
+		t.Skip("the mode of a directory stops neither root nor Windows")
 	}
 	dir := t.TempDir()
 	must(t, os.Chmod(dir, 0o500))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"time"
 
@@ -116,6 +117,9 @@ func (d *disk) replaceByCopy() error {
 		return err
 	}
 	d.step("copied")
+	if runtime.GOOS == "windows" {
+		return d.replaceClosed(copied, temporary, path)
+	}
 	if err := os.Rename(temporary, path); err != nil {
 		return err
 	}
@@ -128,6 +132,29 @@ func (d *disk) replaceByCopy() error {
 		return errors.Join(d.commits.fail(fmt.Errorf("sync %s: %w", d.dir, err)), old.Close())
 	}
 	return old.Close()
+}
+
+// replaceClosed is for Windows, which cannot replace a file that is open or mapped. It closes both databases, so reads wait too.
+// If the rename fails, it opens the old file again.
+func (d *disk) replaceClosed(copied *bbolt.DB, temporary, path string) error {
+	if err := copied.Close(); err != nil {
+		return err
+	}
+	d.dbMu.Lock()
+	defer d.dbMu.Unlock()
+	notReplaced := d.db.Close()
+	if notReplaced == nil {
+		notReplaced = vfs.Rename(temporary, path)
+	}
+	db, err := bbolt.Open(path, 0o600, databaseOptions())
+	if err != nil {
+		return d.commits.fail(fmt.Errorf("open %s again: %w", path, err))
+	}
+	d.db, d.commits.db = db, db
+	if err := vfs.SyncDir(d.dir); err != nil {
+		return d.commits.fail(fmt.Errorf("sync %s: %w", d.dir, err))
+	}
+	return notReplaced
 }
 
 func (d *disk) checkFileOf(path string) error {

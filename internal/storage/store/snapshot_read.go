@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 )
 
 func (d *disk) SnapshotInfo(k Key) (Snapshot, bool, error) {
@@ -41,10 +43,11 @@ func (d *disk) openSnapshot(k Key) (header, *bodyReader, error) {
 			return h, newBodyReader(&h, bytes.NewBuffer(body), nil), nil
 		}
 		d.step("looked up")
-		f, err := os.Open(d.bodyPath(&h))
+		f, err := vfs.OpenFile(d.bodyPath(&h), os.O_RDONLY) // a newer snapshot removes it, also while it is read
 		switch {
 		case err == nil:
 			return d.checkFile(h, f)
+		case errors.Is(err, os.ErrPermission) && h.nonce != missing: // on Windows, the error for a file that is being removed
 		case !errors.Is(err, os.ErrNotExist):
 			return h, nil, err
 		case h.nonce == missing:

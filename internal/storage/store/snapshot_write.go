@@ -128,7 +128,7 @@ func (w *diskWriter) write(p []byte) {
 func (w *diskWriter) create() {
 	w.nonce = ident.Random()
 	w.claimFile()
-	w.file, w.err = os.OpenFile(w.temporaryPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	w.file, w.err = vfs.OpenFile(w.temporaryPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	if w.err != nil {
 		w.err = fullError(w.err)
 		return
@@ -272,7 +272,7 @@ func (w *diskWriter) publish(h *header) error {
 		return err
 	}
 	final := w.d.bodyPath(h)
-	if err := os.Rename(w.temporaryPath(), final); err != nil {
+	if err := vfs.Rename(w.temporaryPath(), final); err != nil {
 		w.drop()
 		return err
 	}

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 )
 
 // OS is the file system of the operating system. The zero value is ready.
@@ -44,36 +42,25 @@ func (OS) Create(name string) (File, error) {
 func (OS) Open(name string) (File, error) { return openOS(name, os.O_RDWR) }
 
 // Rename implements FS.
-func (OS) Rename(from, to string) error { return os.Rename(from, to) }
+func (OS) Rename(from, to string) error { return Rename(from, to) }
 
 // Remove implements FS.
 func (OS) Remove(name string) error { return os.Remove(name) }
 
 // Space implements FS. If the folder does not exist yet, it uses the nearest parent.
 func (OS) Space(dir string) (total, free int64, err error) {
-	var s unix.Statfs_t
 	for {
-		err = unix.Statfs(dir, &s)
+		total, free, err = space(dir)
 		up := filepath.Dir(dir)
-		if !errors.Is(err, unix.ENOENT) || up == dir {
-			break
+		if !errors.Is(err, os.ErrNotExist) || up == dir {
+			return total, free, err
 		}
 		dir = up
 	}
-	return int64(s.Blocks) * blockBytes(&s), int64(s.Bavail) * blockBytes(&s), err
 }
 
 // SyncDir implements FS.
 func (OS) SyncDir(dir string) error { return SyncDir(dir) }
-
-// SyncDir makes the names in a directory of the operating system durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
 
 // ReadOnly opens files for reading only, for users who may not write them.
 type ReadOnly struct{ OS }
@@ -84,7 +71,7 @@ func (ReadOnly) Open(name string) (File, error) { return openOS(name, os.O_RDONL
 type osFile struct{ *os.File }
 
 func openOS(name string, flags int) (File, error) {
-	f, err := os.OpenFile(name, flags, 0o600)
+	f, err := OpenFile(name, flags)
 	if err != nil {
 		return nil, err
 	}

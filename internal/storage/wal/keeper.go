@@ -1,10 +1,11 @@
 package wal
 
 import (
-	"errors"
 	"fmt"
 	"syscall"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 )
 
 // The keeper is the goroutine that manages segments: it prepares spare segments, copies live
@@ -129,12 +130,7 @@ func (l *Log) noSpare(err error) {
 
 // isExhausted reports whether an error means that a resource is used up for now.
 func isExhausted(err error) bool {
-	for _, e := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+	return oserror.Is(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
 }
 
 // setFull remembers why there is no spare segment, and logs it once. l.mu is held.

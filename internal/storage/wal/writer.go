@@ -244,7 +244,7 @@ func (l *Log) put(seg *segment, round []*Batch, start, pos int64, seal bool) (in
 	l.synced.Store(l.round)
 	l.round++
 	l.counters.rounds.Add(1)
-	l.counters.busy.Add(int64(l.now() - began))
+	l.counters.busy.Add(int64(max(l.now()-began, 0))) // a coarse clock may still be at 0
 	l.counters.bytes.Add(uint64(pos - start))
 	return pos, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -24,7 +25,7 @@ func (k *kv) damaged(c pebble.DataCorruptionInfo) {
 
 // asDamage lets Pebble report a table that the disk cannot read, as it does one that is missing or has a wrong checksum.
 func asDamage(err error) error {
-	if !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.EBADMSG) && !errors.Is(err, io.EOF) {
+	if !oserror.Is(err, syscall.EIO, syscall.EBADMSG) && !errors.Is(err, io.EOF) {
 		return err
 	}
 	return fmt.Errorf("%v: %w", err, pebble.ErrCorruption)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
@@ -165,7 +166,7 @@ func (r *reader) read(f func() error) error {
 }
 
 func passes(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
+	return oserror.Is(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
 }
 
 func (r *reader) Get(key []byte) (value []byte, err error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/base/oslimit"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -102,7 +103,7 @@ var errQuarantine = errors.New("set aside the files that a crash has left")
 // isSystemError reports whether an error says nothing about the contents of the files.
 func isSystemError(err error) bool {
 	errno, ok := errors.AsType[syscall.Errno](err)
-	return ok && errno != syscall.ENOENT && errno != syscall.EIO && errno != syscall.EBADMSG
+	return ok && errno != syscall.ENOENT && !oserror.Is(errno, syscall.EIO, syscall.EBADMSG)
 }
 
 // explainOpen takes for damage whatever is not the fault of the system: Pebble does not mark all of it.
@@ -113,7 +114,7 @@ func (f *Folder) explainOpen(err error) error {
 			err = fmt.Errorf("%w: %w", rowstore.ErrNotCreated, err)
 		}
 		return fmt.Errorf("%w: %w", err, store.ErrFull)
-	case errors.Is(err, syscall.EMFILE):
+	case oserror.Is(err, syscall.EMFILE):
 		return fmt.Errorf("%w: raise the limit of %d open files, for example with LimitNOFILE", err, oslimit.OpenFiles())
 	case strings.Contains(err.Error(), "unknown format major version"):
 		return fmt.Errorf("%w: %w", err, store.ErrFormat)

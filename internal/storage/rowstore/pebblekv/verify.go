@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -117,7 +118,7 @@ func (k *kv) checkUnneeded(listed rowstore.Reader, unlisted []string) error {
 	checked := make(map[string]bool)
 	for _, name := range unlisted {
 		key, err := k.firstKey(name)
-		if isSystemError(err) || errors.Is(err, syscall.EIO) { // nobody knows whose rows it has
+		if isSystemError(err) || oserror.Is(err, syscall.EIO) { // nobody knows whose rows it has
 			return err
 		}
 		if len(key) < rowstore.PrefixBytes { // the table is unfinished, or only deletes rows
