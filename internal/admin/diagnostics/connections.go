@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 )
 
@@ -37,7 +38,7 @@ func (in *Inspector) ExplainUnreached(err error) error {
 // explainHangUp adds the likely cause if the other node closed a connection at once: only one of the two uses TLS. The error of
 // the connection does not show that.
 func (in *Inspector) explainHangUp(why, err error) error {
-	if !errors.Is(why, io.EOF) && !errors.Is(why, syscall.ECONNRESET) {
+	if !errors.Is(why, io.EOF) && !oserror.Is(why, syscall.ECONNRESET) {
 		return err
 	}
 	if !in.TLS {
