@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -135,6 +136,25 @@ func (g *Gossip) use(i instance) {
 	g.changed()
 }
 
+// lastStart has the last clock reading that startTime got, and how often it has got it again.
+var lastStart struct {
+	sync.Mutex
+	clock, repeats uint64
+}
+
+// startTime returns the time that names and orders instances. A coarse clock, as on Windows, may not move while a node stops and
+// starts again in one process, so each repeated reading counts as a nanosecond later.
+func startTime(now time.Time) uint64 {
+	lastStart.Lock()
+	defer lastStart.Unlock()
+	if clock := uint64(now.UnixNano()); clock == lastStart.clock {
+		lastStart.repeats++
+	} else {
+		lastStart.clock, lastStart.repeats = clock, 0
+	}
+	return lastStart.clock + lastStart.repeats
+}
+
 // open binds the sockets and starts memberlist. life is held.
 func (g *Gossip) open(host string, port int) error {
 	standard := g.lines.logger()
@@ -150,7 +170,7 @@ func (g *Gossip) open(host string, port int) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("%w: %w", ErrNoAddress, err), t.Shutdown())
 	}
-	i := instance{started: uint64(time.Now().UnixNano()), addr: hostPort(ip, uint16(port)), transport: t}
+	i := instance{started: startTime(time.Now()), addr: hostPort(ip, uint16(port)), transport: t}
 	i.name = processName(g.config.Meta.Node, i.started)
 	c := timings(g.config.Local)
 	c.Name = i.name

@@ -89,3 +89,11 @@ func TestWhoEndsWhileTheAddressChangesIsMissed(t *testing.T) {
 		}
 	}
 }
+
+// It is not parallel, since another start would come between the two.
+func TestStartsAtOneClockReadingAreOrdered(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	if first, second := startTime(now), startTime(now); second <= first {
+		t.Errorf("%d follows %d", second, first)
+	}
+}

@@ -52,8 +52,12 @@ func (f *Folder) SetAside(damage error) error {
 			"of the whole data folder, or move %s away and restore its groups from a backup", damage, f.Dir)
 	}
 	files := f.files()
-	to := files.PathJoin(f.aside(), strconv.FormatInt(time.Now().UnixNano(), 10))
-	older := f.quarantined()
+	older, number := f.quarantined(), time.Now().UnixNano()
+	if len(older) > 0 { // a coarse clock may not have moved since then
+		newest, _ := strconv.ParseInt(older[len(older)-1], 10, 64)
+		number = max(number, newest+1)
+	}
+	to := files.PathJoin(f.aside(), strconv.FormatInt(number, 10))
 	_ = files.Remove(f.path(ballastName)) // on a full volume, the new directory needs its space
 	if err := files.MkdirAll(f.aside(), 0o700); err != nil {
 		return fmt.Errorf("%w; quarantine the rows: %w", damage, err)
