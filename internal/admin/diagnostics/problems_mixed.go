@@ -41,8 +41,8 @@ func (in *Inspector) setup() setup {
 	return s
 }
 
-// versioned reports whether the program knows its version. One that was built without version control, or with a replace directive, does not.
-func (s setup) versioned() bool { return !strings.HasPrefix(s.Version, "(") }
+// versioned reports whether the program knows which code it has. A build between releases may not know its commit.
+func (s setup) versioned() bool { return version.IsExact(s.Version) }
 
 func (s setup) clusterVersion() string { return fmt.Sprintf("cluster version %d", s.Rules) }
 

@@ -2,36 +2,76 @@
 package version
 
 import (
-	"cmp"
 	"runtime/debug"
+	"strings"
 	"sync"
 )
 
 const module = "github.com/raftfleet/raftfleet"
 
-// Version returns the version of this module in the running program: a tag such as v1.2.3, or a pseudo-version with a
-// commit. It is "(devel)" if the program was built without knowledge of the commit, and "(unknown)" in tests.
+// declared is v1.N.0 in the commit of release N, and v1.N.0-dev in the commits that lead to it. It is a constant because a
+// build from an archive, with a replace directive or with -buildvcs=false records no version.
+const declared = "v1.6.0-dev"
+
+// Version returns the version of this module in the running program. That is v1.N.0 for release N. A build between releases
+// has the number of the next one followed by -dev, and also its commit if that is known: v1.6.0-dev+0123456789ab. Uncommitted
+// changes add "dirty".
 var Version = sync.OnceValue(func() string {
 	info, _ := debug.ReadBuildInfo()
-	return of(info)
+	return of(declared, info)
 })
 
-// of finds the version in a build's information. The module is the program itself, or something that the program depends on.
-func of(info *debug.BuildInfo) string {
-	const unknown = "(unknown)"
+// IsExact reports whether a result of Version, in this or an earlier release, identifies the code.
+func IsExact(version string) bool {
+	return !strings.HasPrefix(version, "(") && !strings.HasSuffix(version, "-dev")
+}
+
+func of(declared string, info *debug.BuildInfo) string {
+	commit, dirty := source(info)
+	var build []string
+	if commit != "" && strings.HasSuffix(declared, "-dev") {
+		build = append(build, commit[:min(len(commit), commitDigits)])
+	}
+	if dirty {
+		build = append(build, "dirty")
+	}
+	if len(build) == 0 {
+		return declared
+	}
+	return declared + "+" + strings.Join(build, ".")
+}
+
+const commitDigits = 12 // as in Go's pseudo-versions
+
+// source finds the commit of this module, which is the program itself or one of its dependencies.
+func source(info *debug.BuildInfo) (commit string, dirty bool) {
 	if info == nil {
-		return unknown
+		return "", false
 	}
 	if info.Main.Path == module {
-		return cmp.Or(info.Main.Version, unknown)
-	}
-	for _, d := range info.Deps {
-		if d.Path == module {
-			if d.Replace != nil {
-				return cmp.Or(d.Replace.Version, "(devel)") // a folder has no version
+		commit = commitOf(info.Main.Version)
+		for _, s := range info.Settings {
+			if s.Key == "vcs.revision" {
+				commit = s.Value
 			}
-			return d.Version
+			dirty = dirty || s.Key == "vcs.modified" && s.Value == "true"
 		}
 	}
-	return unknown
+	for _, d := range info.Deps {
+		if d.Path == module && d.Replace != nil {
+			commit = commitOf(d.Replace.Version)
+		} else if d.Path == module {
+			commit = commitOf(d.Version)
+		}
+	}
+	return commit, dirty
+}
+
+// commitOf returns the commit at the end of a pseudo-version, or nothing.
+func commitOf(version string) string {
+	last := version[strings.LastIndex(version, "-")+1:]
+	if len(last) != commitDigits || strings.Trim(last, "0") == "" || strings.Trim(last, "0123456789abcdef") != "" {
+		return ""
+	}
+	return last
 }

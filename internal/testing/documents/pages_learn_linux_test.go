@@ -41,6 +41,7 @@ var learnPages = part{
 		"docs/learn/tutorial.md",         // see TestTutorial
 		"docs/learn/tutorial-operate.md", // likewise
 		"docs/performance.md",            // measures for an hour; cmd/fleetbench checks the flags
+		"CONTRIBUTING.md",                // .ci/run and .ci/search run its commands
 		"ARCHITECTURE.md",                // names commands, and tells nobody to run them
 	},
 }

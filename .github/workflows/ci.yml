@@ -1,0 +1,47 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  # Each change gets the checks of .ci/run. The nightly run, or one started by hand, searches for new bugs with .ci/search.
+  test:
+    runs-on: ubuntu-24.04
+    # The scripts install Debian's packages, and the tests create network namespaces and loop devices.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the compatibility checks build earlier releases
+      - name: Install Node.js and the tools that the scripts use
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get -qq update
+          apt-get -qq install -y bzip2 e2fsprogs jq nodejs npm procps zstd
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/go-build
+            /go/pkg/mod
+          key: go-${{ hashFiles('**/go.sum') }}-${{ github.sha }}
+          restore-keys: go-${{ hashFiles('**/go.sum') }}-
+      - name: Run the checks
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
+      - name: Search for bugs with fresh seeds
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: |
+          .ci/install
+          .ci/search 60
