@@ -1,7 +1,10 @@
 package group
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
@@ -49,17 +52,45 @@ func Atomically[R any](ctx context.Context, c Caller, fn func(tx Caller) (R, err
 }
 
 // A StoredKey is an idempotency key together with the object that stores it. [Definition.KeyIn] returns one.
-type StoredKey struct{ key txfunc.Key }
+type StoredKey struct {
+	key     txfunc.Key
+	request string // what precedes the stored value; see For
+}
 
 // KeyIn returns an idempotency key that an object of this type stores, for [AtomicallyWithKey]. The key follows the rules of [WithKey].
 func (d *Definition[S]) KeyIn(group, key string) StoredKey {
 	o := calloption.Resolve(append([]CallOption{WithKey(key)}, d.typed...))
-	return StoredKey{txfunc.Key{Object: txfunc.Object{Name: group, Type: o.Type, OnDemand: o.OnDemand}, Text: o.Key}}
+	return StoredKey{key: txfunc.Key{Object: txfunc.Object{Name: group, Type: o.Type, OnDemand: o.OnDemand}, Text: o.Key}}
+}
+
+// For returns the key for one particular request, which you describe with any strings, such as its arguments. If the key was used
+// for another request, or without For, [AtomicallyWithKey] fails with [ErrKeyReused] instead of returning the stored value. Only a hash
+// of the strings is stored.
+func (k StoredKey) For(request ...string) StoredKey {
+	var all []byte
+	for _, part := range request {
+		all = append(binary.AppendUvarint(all, uint64(len(part))), part...)
+	}
+	sum := sha256.Sum256(all)
+	k.request = requestMark + string(sum[:16])
+	return k
+}
+
+// requestMark precedes the hash of a request. No encoded value begins with it.
+const requestMark = "\xc1"
+
+// value returns the encoded value in what a key has stored, and whether that was stored for the same request.
+func (k *StoredKey) value(stored []byte) (value []byte, same bool) {
+	if k.request == "" {
+		return stored, !bytes.HasPrefix(stored, []byte(requestMark))
+	}
+	return bytes.CutPrefix(stored, []byte(k.request))
 }
 
 // AtomicallyWithKey is [Atomically] with an idempotency key, so that any process can repeat the call safely. The commit stores the value of fn under the
 // key, for 24 hours or as [Definition.KeepKeys] says. A later call with the key returns that value and does not run its function, whatever that is.
-// Errors are not stored: nothing was applied then, and the next call runs fn again.
+// Use [StoredKey.For] to refuse a key that is reused for another request. Errors are not stored: nothing was applied then, and the
+// next call runs fn again.
 //
 //	order, err := group.AtomicallyWithKey(ctx, node, wallets.KeyIn("wallet/ann", requestID), checkOut)
 //
@@ -67,12 +98,16 @@ func (d *Definition[S]) KeyIn(group, key string) StoredKey {
 // R follows the rules for the result of a [Command], and the value counts toward [Config.MaxCommandBytes]. The error is [ErrKeyReused] if a command or [TransactWithKey] has used
 // the key, and [ErrTooManyKeys] if the object has no room for it. A nested transaction cannot have a key.
 func AtomicallyWithKey[R any](ctx context.Context, c Caller, key StoredKey, fn func(tx Caller) (R, error)) (R, error) {
-	return atomically(ctx, c, &key.key, fn)
+	return atomically(ctx, c, &key, fn)
 }
 
-func atomically[R any](ctx context.Context, c Caller, key *txfunc.Key, fn func(tx Caller) (R, error)) (R, error) {
+func atomically[R any](ctx context.Context, c Caller, under *StoredKey, fn func(tx Caller) (R, error)) (R, error) {
 	var value, none R
 	var own error
+	var key *txfunc.Key
+	if under != nil {
+		key = &under.key
+	}
 	format, err := formatFor[R](c, key)
 	if err != nil {
 		return none, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: fmt.Errorf("%w: %w", ErrInvalidArgument, err)}
@@ -87,7 +122,7 @@ func atomically[R any](ctx context.Context, c Caller, key *txfunc.Key, fn func(t
 		if value, own = fn(&transaction{a, c}); own != nil || format == nil {
 			return nil, own
 		}
-		encoded, err := format.Append(nil, &value)
+		encoded, err := format.Append([]byte(under.request), &value)
 		if err != nil {
 			err = fmt.Errorf("the value of the transaction cannot be stored under its key: %v: %w", err, ErrCannotEncode)
 			return nil, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: err}
@@ -99,6 +134,11 @@ func atomically[R any](ctx context.Context, c Caller, key *txfunc.Key, fn func(t
 		return none, explainFunction(err)
 	}
 	if stored {
+		encoded, same := under.value(encoded)
+		if !same {
+			err := fmt.Errorf("it was used for another request: %w", ErrKeyReused)
+			return none, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: err}
+		}
 		if value = none; format.Decode(encoded, &value) != nil {
 			return none, lostResult{fmt.Errorf("the transaction was applied before, but its stored value is no %s", reflect.TypeFor[R]())}
 		}
