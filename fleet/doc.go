@@ -89,6 +89,11 @@
 //   - [Node.Pause], [Node.Resume], [Node.Limits] and [Node.SetLimits] control rebalancing.
 //   - [Node.SetFollowRule] and [Node.FollowRules] say which groups are led near their callers.
 //
+// # Undo mistakes
+//
+// An object whose type has [group.Definition.KeepHistory] keeps what its commands overwrite, even after it has ended. Programs read
+// its past with [group.AsOf]. Operators list its changes and rewind it with fleetctl history and fleetctl rewind.
+//
 // # Back up, verify and erase data
 //
 //   - [Config.Backups] schedules backups, and [Node.Backup] makes one now.

@@ -20,6 +20,7 @@ type Definition[S any] struct {
 	name            string
 	kept            history.Policy
 	declaresHistory bool
+	refusesAsOf     bool
 	newState        func() *S
 	codec           *codec.Codec  // of snapshots; nil if *S is a Snapshotter
 	version         int           // of S, see Migrate

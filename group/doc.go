@@ -81,6 +81,12 @@
 //   - [Atomically] runs a function whose calls to several objects are one transaction, and [AtomicallyWithKey] makes that safe to repeat.
 //   - [Transact] and [TransactWithKey] are faster if all steps are known in advance. [Operation.On] makes the steps.
 //
+// # Read the past
+//
+//   - [Definition.KeepHistory] keeps what commands overwrite or delete, so that operators can list the changes and rewind an object.
+//     That includes the state and tables of an object after [End].
+//   - [AsOf] runs a query on an object as it was at an earlier time. [Definition.RefuseAsOf] forbids that.
+//
 // # Change a type in a later deploy
 //
 // Adding a field needs no declaration. For other changes, use these:

@@ -9,8 +9,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
-// ErrNoHistory means that a query with [AsOf] cannot be answered for its time. The type keeps no history, the time is in the future or before the
-// history begins, an index was not ready then, or the object has since been removed, restored or recovered. The text says which.
+// ErrNoHistory means that a query with [AsOf] cannot be answered for its time. The type keeps no history or has [Definition.RefuseAsOf],
+// the time is in the future or before the history begins, an index was not ready then, or the object has since been removed, restored or
+// recovered. The text says which.
 var ErrNoHistory = history.ErrUnknown
 
 // KeepHistory makes each object of the type keep what its commands overwrite, for a window of 1 second to 10 years. Queries can then read the past
@@ -18,6 +19,9 @@ var ErrNoHistory = history.ErrUnknown
 //
 // History takes disk space and holds deleted data. It never makes a command fail: if it reaches [Definition.MaxHistoryBytes] or a disk runs short,
 // the window shrinks, and fleetctl doctor reports that.
+//
+// A query of the past sees the permissions that the object stored then, so a caller whose permission you have revoked can still read older data.
+// [Definition.RefuseAsOf] prevents that.
 //
 // A longer window takes effect as soon as one node asks for it, and a shorter one only once all nodes do. So neither a canary nor a rollback to a
 // build without this call loses history. To turn it off and delete it, deploy a window of 0. An operator's setting overrides the call.
@@ -39,6 +43,18 @@ func (d *Definition[S]) MaxHistoryBytes(n int64) *Definition[S] {
 	return d.checkHistory("MaxHistoryBytes")
 }
 
+// RefuseAsOf makes every query of the type with [AsOf] fail with [ErrNoHistory], whether it comes from a node, a client or the HTTP API. The objects
+// still keep their history, and operators whose token may see states can still list it, read it with SQL and rewind it. During the deploy that adds
+// this call, nodes with the old program still answer such queries.
+//
+// Call it in package variables. It panics if d is not from [DefineObject]. It returns d.
+func (d *Definition[S]) RefuseAsOf() *Definition[S] {
+	d.refusesAsOf = true
+	return d.checkHistory("RefuseAsOf")
+}
+
+func (t *typedDefinition[S]) RefusesAsOf() bool { return t.refusesAsOf }
+
 func (d *Definition[S]) checkHistory(method string) *Definition[S] {
 	if d.mustBeOpen(); !d.object {
 		panic(fmt.Sprintf("group: type %q: %s: only objects have a history: use group.DefineObject", d.name, method))
@@ -54,8 +70,9 @@ func (t *typedDefinition[S]) History() (history.Policy, bool) { return t.kept, t
 // AsOf runs a query on an object as it was at a time, with the state, tables, indexes and streams that it had then. The type needs
 // [Definition.KeepHistory]. Old values go through today's renames and migrations. The query's [Meta] has that time, and no Index.
 //
-// The same time always gives the same answer. Across objects with history, no time shows half of a transaction, or a message that has
-// arrived and was not yet sent. To guarantee that, a query may wait for a transaction, and the first one of an idle object writes to its log.
+// The same time gives the same answer, unless clocks have jumped: see "Clocks" in docs/reference/guarantees.md. Across objects with history, no
+// time shows half of a transaction, or a message that has arrived and was not yet sent. To guarantee that, a query may wait for a transaction, and
+// the first one of an idle object writes to its log.
 //
 // Before its first successful command and after its end, an object does not exist: the error is [ErrNoGroup], or a type with [OnDemand] answers from a
 // new state. If the past is not known, the error is [ErrNoHistory]. That includes times more than 2 s in the future.

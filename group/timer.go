@@ -101,6 +101,8 @@ func (o *Operation[S, A, R]) Cancel(meta Meta, key string) {
 // with its [CommandID] gets its answer. Call End inside a command, with its Meta. If the type is created [OnDemand], the next
 // command creates a new group.
 //
+// If the type has [Definition.KeepHistory], the state and tables stay readable with [AsOf] until they leave the window.
+//
 // A group that has keys, messages, effects or decisions of transactions keeps these, and with them its replicas, until they expire or are done. The next
 // group of the name inherits them, and may have the same GroupID. See also [OnDemand].MaxLingering.
 func End(meta Meta) {

@@ -19,6 +19,9 @@ func (g *Group) askPast(name string, query []byte, o *calloption.Options) ([]byt
 	refuse := func(err error) ([]byte, error) {
 		return nil, &group.CallError{Op: "query", Group: name, Outcome: group.Final, Err: err}
 	}
+	if err := typedef.CheckAsOf(typedef.Of(g.typ)); err != nil {
+		return refuse(err)
+	}
 	at, policy := time.Unix(0, o.AsOf).UTC(), history.Policy{}
 	if d := typedef.Of(g.typ); d != nil {
 		policy, _ = d.History()

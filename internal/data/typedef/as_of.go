@@ -3,8 +3,11 @@ package typedef
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"math"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/data/history"
 )
 
 // A query of the past travels inside another query, so every path carries its time. Release 4 takes that for an unknown operation.
@@ -38,4 +41,12 @@ func CutAsOf(b []byte) (query []byte, at int64) {
 		return b, 0
 	}
 	return b[len(asOfHead)+8:], Moment(time.Unix(0, int64(binary.BigEndian.Uint64(b[len(asOfHead):]))))
+}
+
+// CheckAsOf returns an error if a type refuses queries of the past. d may be nil.
+func CheckAsOf(d Definition) error {
+	if d != nil && d.RefusesAsOf() {
+		return fmt.Errorf("the type has RefuseAsOf, so only operators can read its past, with fleetctl sql --as-of: %w", history.ErrUnknown)
+	}
+	return nil
 }

@@ -44,6 +44,8 @@ type Definition interface {
 	EditForm(*edit.Command) (edit.Form, error)
 	// History returns how much of it objects keep, and whether the build says so.
 	History() (p history.Policy, declared bool)
+	// RefusesAsOf reports whether callers must not query the past. See CheckAsOf.
+	RefusesAsOf() bool
 	// OnDemand reports whether a command creates its group.
 	OnDemand() bool
 	// Lease returns the LeaseDrift of new groups, 0 if the type leaves that to the node's defaults.

@@ -333,6 +333,14 @@ func (h *Calls) QueryNew(name, typeName string, query func(name string, now time
 	return result, err
 }
 
+// CheckAsOf returns an error if this node has a type, and that type refuses queries of the past.
+func (h *Calls) CheckAsOf(typeName string) error {
+	if t, known := h.types[typeName]; known {
+		return typedef.CheckAsOf(typedef.Of(t))
+	}
+	return nil
+}
+
 // QueryUnused answers a query from the state of a new machine of a type. known is false if this node does not have the type.
 func (h *Calls) QueryUnused(name, typeName string, q []byte) (result []byte, known bool, err error) {
 	t, known := h.types[typeName]

@@ -25,7 +25,7 @@ import (
 // queryPast is tryQuery for a time. If the object did not exist then, the catalog must confirm that no other one had its name.
 func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string, query []byte, o calloption.Options, span tracing.Context, tries *int) ([]byte, error) {
 	at, onDemand := o.AsOf, o.OnDemand
-	if err := r.CheckPast(at); err != nil {
+	if err := cmp.Or(r.Calls.CheckAsOf(o.Type), r.CheckPast(at)); err != nil { // the replica checks too, but the object may not exist
 		return nil, err
 	}
 	ctx, cancel := scheduler.WithDeadline(ctx, r.Exec, deadline)

@@ -72,6 +72,12 @@ var historyMutants = []Mutant{
 		Why:      "the model hardly ever reads between a vote and its decision",
 		CaughtBy: "./internal/state/rsm -run ^TestHazard341_ALockedParticipant",
 	},
+	{
+		Name: "history-replica-ignores-refuse-as-of", Hazard: 341, File: "internal/state/rsm/timeline/as_of.go", Level: ByTest,
+		Old: "if err := typedef.CheckAsOf(s.Build.Definition()); err != nil {", New: "if err := typedef.CheckAsOf(nil); err != nil {",
+		Why:      "the types of the model do not have RefuseAsOf",
+		CaughtBy: "./fleet -run ^TestATypeCanRefuseQueriesOfThePast$",
+	},
 	foundInThePast("message-carries-no-time", 341, "internal/state/rsm/timeline/label.go",
 		"h.at = max(h.at, h.label.Sent", "_ = max(h.at, h.label.Sent", "clocks"),
 	foundInThePast("object-is-not-frozen", 342, "internal/state/rsm/ledger/ledger.go",

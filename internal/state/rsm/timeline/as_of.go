@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
@@ -91,6 +92,9 @@ func (s Reader) Query(meta group.Meta, at int64, query []byte, used *tables.Usag
 			result, err = nil, program.NewPanic(query, p)
 		}
 	}()
+	if err := typedef.CheckAsOf(s.Build.Definition()); err != nil {
+		return nil, err
+	}
 	past, data, err := s.AsOf(s.Object.Rows(), at)
 	if err == history.ErrUnsettled && !feature.RecordedCreation.In(feature.Version(meta.Rules)) && s.Object.KeepsHistory() { // a leader of release 5 would never record the creation
 		err = cmp.Or(s.Object.History().Covers(at), err)
