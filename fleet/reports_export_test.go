@@ -41,3 +41,8 @@ func (n *Node) CarryOut(ctx context.Context, targets ...catalog.Target) error {
 func (n *Node) Top(ctx context.Context) (view.Top, error) {
 	return api.Ask(ctx, n.questions, api.Top, api.About{})
 }
+
+// ListGroupsAbout lists groups with the options that only the admin API has.
+func (n *Node) ListGroupsAbout(ctx context.Context, about api.About) ([]view.Group, error) {
+	return api.Ask(ctx, n.questions, api.ListGroups, about)
+}

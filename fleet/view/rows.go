@@ -13,6 +13,11 @@ type RowFilter struct {
 	After   string
 	Reverse bool // from the highest key down
 	Limit   int  // 0 for 100. A page ends at 1 000 rows, and at 512 KiB as they are stored
+	// Index lists the rows in the order of one of the table's indexes. After must then be the Next of an earlier page.
+	Index string
+	// Key selects the rows that have this key, in the Index if one is named. It is written like the Key of a Row, but strings need no
+	// quotes. If it has only the first parts of a key, it selects all keys that begin with them.
+	Key string
 }
 
 // GroupRows has the tables and streams of a group, or a page of one. It is for people: programs should use queries.
@@ -30,6 +35,7 @@ type Row struct {
 	Key      string          `json:"key"`                // such as `"eve", 7`. That of an item is its number
 	Position string          `json:"position,omitempty"` // of an item, see group.Position
 	Time     time.Time       `json:"time,omitzero"`      // when an item was appended
+	Indexed  string          `json:"indexed,omitempty"`  // the row's key in RowFilter.Index
 	Value    json.RawMessage `json:"value"`
 	Note     string          `json:"note,omitempty"` // why Value is not in its usual form, if it is not
 }

@@ -198,6 +198,8 @@ type Group struct {
 	// Require are the labels that nodes need to get a member. PreferLeader are those that the leader's node should have.
 	Require      map[string]string `json:"require,omitempty"`
 	PreferLeader map[string]string `json:"prefer_leader,omitempty"`
+	// Load is set only if the request has asked for it, and the group's leader has answered.
+	Load *Load `json:"load,omitempty" msgpack:",omitempty"`
 }
 
 // GroupStatus is the state of a group, as its leader sees it. Without a leader, it has what the answering node knows.
@@ -231,7 +233,7 @@ type GroupStatus struct {
 type Load struct {
 	Commands float64 `json:"commands_per_second"` // over the last 10 s
 	Queries  float64 `json:"queries_per_second"`  // the linearizable ones, likewise
-	Bytes    int64   `json:"bytes"`               // the last snapshot and the log since then
+	Bytes    int64   `json:"bytes"`               // the last snapshot, the rows on disk, and the log since that snapshot
 	Timers   int64   `json:"timers"`
 }
 

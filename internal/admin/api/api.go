@@ -34,7 +34,7 @@ const (
 	ScrubProgress Of[view.Scrub]          = "GET /v1/nodes/{node}/scrub"
 	EraseProgress Of[view.Erase]          = "GET /v1/erase"
 	GossipMembers Of[[]view.GossipMember] = "GET /v1/gossip/members"
-	ListGroups    Of[[]view.Group]        = "GET /v1/groups?prefix&type&node&used&after&limit"
+	ListGroups    Of[[]view.Group]        = "GET /v1/groups?prefix&type&node&used&after&limit&load&by"
 	GroupStatus   Of[view.GroupStatus]    = "GET /v1/groups/{name}"
 	Explain       Of[view.Explanation]    = "GET /v1/groups/{name}/explain"
 	Top           Of[view.Top]            = "GET /v1/top?by&limit"
@@ -64,6 +64,7 @@ type About struct {
 	Effect        string      `msgpack:",omitempty"` // id
 	Used          bool        // leave out groups that nobody has used yet
 	Names         bool        `msgpack:",omitempty"` // list only names, from a catalog that is up to date
+	Load          bool        `msgpack:",omitempty"` // list groups with their size and load
 	By            string      // what the busiest groups have most of: load (or empty), size, timers
 	Limit         int         // 0: no limit, or that of the question
 	WhatIf        view.WhatIf // the body of a POST

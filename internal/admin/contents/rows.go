@@ -30,7 +30,7 @@ func (rd *Reader) Rows(ctx context.Context, name string, f view.RowFilter, allow
 	case f.Limit < 0:
 		return fail(fmt.Errorf("%w: the limit is negative", group.ErrInvalidArgument))
 	case f.Table == "" && f != view.RowFilter{}:
-		return fail(fmt.Errorf("%w: a key, a direction or a limit needs a table", group.ErrInvalidArgument))
+		return fail(fmt.Errorf("%w: a key, an index, a direction or a limit needs a table", group.ErrInvalidArgument))
 	}
 	ctx, cancel := rd.Router.WithTimeout(ctx)
 	defer cancel()
@@ -41,7 +41,11 @@ func (rd *Reader) Rows(ctx context.Context, name string, f view.RowFilter, allow
 	var stored engine.StoredRows
 	if err == nil && found.Group != 0 {
 		r := engine.RowsRequest{Table: f.Table, After: f.After, Reverse: f.Reverse, Limit: min(cmp.Or(f.Limit, usualRows), mostRows)}
+		r.Index, r.Key = f.Index, f.Key
 		found.Type, stored, err = rd.readRows(ctx, name, r, allow)
+		if err == nil && !stored.Searched && (f.Index != "" || f.Key != "") {
+			err = fmt.Errorf("%w: its leader runs release 5, which cannot search by key or index: finish the upgrade", group.ErrInvalidArgument)
+		}
 	}
 	if err != nil {
 		return fail(err)
@@ -103,7 +107,7 @@ func showRows(schema *tables.Schema, stored engine.StoredRows, table string) (vi
 	for _, row := range stored.Page {
 		shown := statejson.Row(&all[i], schema.Table(table), row)
 		if v.Rows = append(v.Rows, shown); stored.More {
-			v.Next = shown.Key
+			v.Next = cmp.Or(row.Cursor, shown.Key)
 		}
 	}
 	return v, nil

@@ -162,14 +162,17 @@ func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about a
 		}
 		on = node.ID
 	}
-	found := pageOf(c, about, on)
+	found, loads, err := in.pageWithLoads(ctx, c, about, on)
+	if err != nil {
+		return nil, err
+	}
 	leaders, ns := in.leadersOf(ctx, found), catalog.NamesOf(c.Nodes())
 	out := make([]view.Group, len(found))
 	for i, g := range found {
 		out[i] = view.Group{
 			Name: g.Name, GroupID: g.ID, Type: g.Type, Replicas: g.Replicas,
 			Leader: ns.Of(leaders[g.ID].Leader), ElectsWhenCalled: leaders[g.ID].Elects, Members: ns.All(g.Configured()), Target: ns.All(g.Target),
-			Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), Unused: g.Unused(),
+			Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), Unused: g.Unused(), Load: loads[g.ID],
 		}
 	}
 	return out, nil

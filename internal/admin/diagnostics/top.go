@@ -30,6 +30,8 @@ func listLimit(limit int) int {
 type Busiest struct {
 	Order traffic.LoadOrder
 	Limit int
+	// These are for lists of groups, see loadsHere. Release 5 ignores them.
+	List *loadFilter `msgpack:",omitempty"`
 }
 
 // Busy is the load of one node.
@@ -43,6 +45,9 @@ type Busy struct {
 
 // BusiestHere answers rpc.OpBusiest: the groups that this node leads, the calls that it has refused, its slow operations and its conflicts.
 func (in *Inspector) BusiestHere(r Busiest) Busy {
+	if r.List != nil {
+		return Busy{Groups: in.loadsHere(r)}
+	}
 	limit := listLimit(r.Limit)
 	led := in.Reports.Busiest(r.Order, limit, in.listsGroup)
 	b := Busy{Total: led.Total, Groups: led.Groups, Slow: in.Reports.SlowestCalls(limit)}
@@ -81,7 +86,7 @@ func ofAllTokens(sorted []view.Refused, limit int) (kept []view.Refused) {
 }
 
 func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about api.About) (view.Top, error) {
-	r := Busiest{traffic.LoadOrder(about.By), listLimit(about.Limit)}
+	r := Busiest{Order: traffic.LoadOrder(about.By), Limit: listLimit(about.Limit)}
 	leaders := make(map[ident.GroupID]ident.NodeID)
 	var all traffic.Busiest
 	var refused []view.Refused

@@ -53,7 +53,7 @@ var descriptions = []description{
 	asks(api.EraseProgress, "up to when the fleet has erased, and how far each node is"),
 	asks(api.GossipMembers, "the nodes that the gossip of this node knows"),
 
-	asks(api.ListGroups, "groups, sorted by name"),
+	asks(api.ListGroups, "groups, sorted by name; with by, those with the most size, load or timers instead"),
 	asks(api.GroupStatus, "a group with its members"),
 	asks(api.Explain, "why a group is on its nodes"),
 	asks(api.Top, "the groups with the most load, state or timers"),
@@ -69,7 +69,7 @@ var descriptions = []description{
 
 	asks(api.Effects, "the oldest pending effects, also of groups that have ended"),
 	{route: routeState, summary: "the state of a group as JSON, up to 8 MiB encoded; needs the role state or all", answer: reflect.TypeFor[view.GroupState]()},
-	{route: routeRows, query: []string{"table", "after", "reverse", "limit"}, summary: "the tables and streams of a group, or a page of one; needs the role state or all", answer: reflect.TypeFor[view.GroupRows]()},
+	{route: routeRows, query: []string{"table", "index", "key", "after", "reverse", "limit"}, summary: "the tables and streams of a group, or a page of one; needs the role state or all", answer: reflect.TypeFor[view.GroupRows]()},
 	{route: routeSchema, summary: "the tables and columns that a scan can read; needs the role state or all", answer: reflect.TypeFor[relation.Schema]()},
 	{route: routeScan, summary: "the rows of tables in all selected groups, as a binary stream for fleetctl; changes nothing, and needs the role state or all", body: reflect.TypeFor[relation.Scan](), answer: bytesType},
 	{route: routeConfig, summary: "the configuration of a group", answer: reflect.TypeFor[[]view.GroupSetting]()},
@@ -125,6 +125,7 @@ var parameters = map[string]string{
 	"action": "of the effects", "id": "of an effect", "operation": "of the timers or changes",
 	"by":     "load, size or timers",
 	"prefix": "of the names", "after": "the last one of the previous answer", "limit": "of the answer's length",
+	"load":  "true adds the size and load of each group",
 	"used":  "true leaves out groups that nobody has used yet",
 	"group": "name of a group; repeat it for more", "as": "new name of the only group",
 	"pause_effects": "true keeps the effects of the restored groups from running until they are resumed",
@@ -133,7 +134,7 @@ var parameters = map[string]string{
 	"stream": "name of the stream", "table": "name of a table or stream", "reverse": "true goes from the highest key down",
 
 	"as_of": "an RFC 3339 time: the query runs on the object as it was then", "since": "an RFC 3339 time: leaves out earlier changes",
-	"index": "name of a global index", "key": "of a row or timer, as a change shows it; in an index, JSON or plain text", "before": "next of the previous answer", "until": "an RFC 3339 time: leaves out later changes",
+	"index": "name of a global index, or of an index of the table", "key": "of a row or timer, as a change shows it; in a global index, JSON or plain text", "before": "next of the previous answer", "until": "an RFC 3339 time: leaves out later changes",
 
 	"drop_lingering": "true first removes the selected groups that have ended and linger",
 

@@ -48,8 +48,9 @@ type tableRoutes struct {
 }
 
 func (s tableRoutes) groupRows(w http.ResponseWriter, r *http.Request) error {
-	q := readQuery(r, "table", "after", "reverse", "limit")
+	q := readQuery(r, "table", "after", "reverse", "limit", "index", "key")
 	f := view.RowFilter{Table: q.text("table"), After: q.text("after"), Reverse: q.flag("reverse"), Limit: int(min(q.number("limit"), math.MaxInt32))}
+	f.Index, f.Key = q.text("index"), q.text("key")
 	if q.err != nil {
 		return q.err
 	}
@@ -68,6 +69,6 @@ func (s tableRoutes) groupRows(w http.ResponseWriter, r *http.Request) error {
 
 // GroupRows returns the tables of a group, or a page of one.
 func (c *Client) GroupRows(ctx context.Context, name string, f view.RowFilter) (view.GroupRows, error) {
-	q := queryOf("limit", strconv.Itoa(f.Limit), "reverse", strconv.FormatBool(f.Reverse), "table", f.Table, "after", f.After)
+	q := queryOf("limit", strconv.Itoa(f.Limit), "reverse", strconv.FormatBool(f.Reverse), "table", f.Table, "after", f.After, "index", f.Index, "key", f.Key)
 	return fetch[view.GroupRows](ctx, c, request{route: routeRows, thing: name, query: q})
 }

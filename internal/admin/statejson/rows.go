@@ -44,7 +44,7 @@ func Tables(all []tables.Info, withData bool) []view.Table {
 
 // Row shows a stored row or item. declared is nil if this build lacks the table. It runs no migration.
 func Row(of *tables.Info, declared *tables.Table, stored tables.StoredRow) view.Row {
-	v, value := view.Row{Key: of.KeyText(stored.Key)}, stored.Value
+	v, value := view.Row{Key: of.KeyText(stored.Key), Indexed: stored.Indexed}, stored.Value
 	if of.Stream {
 		item := stored.Item()
 		v.Position, v.Time, value = group.Position(item.Position).String(), time.Unix(0, item.Time).UTC(), item.Value

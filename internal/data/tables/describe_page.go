@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -13,31 +14,93 @@ import (
 )
 
 // A StoredRow is a row or an item as an object stores it. Nobody may change its bytes.
-type StoredRow struct{ Key, Value []byte }
+type StoredRow struct {
+	Key, Value []byte
+	// Indexed is the text of the row's key in the index that was searched, and Cursor is the Search.After for the rows that follow there.
+	Indexed, Cursor string `msgpack:",omitempty"`
+}
 
 // Item returns the row as one of a stream, or the zero Item if it is none.
 func (r StoredRow) Item() Item { return readItem(r.Key, r.Value) }
 
-// Page returns at most limit rows after a key, as KeyText writes it, or from the beginning for "". It ends early at PageBytes. It needs no declaration.
-func (info *Info) Page(from rows.Reader, after string, reverse bool, limit int) (page []StoredRow, more bool, err error) {
-	r, size := rows.Range{Reverse: reverse}, 0
-	if number, _, position := strings.Cut(after, "-"); info.Stream && position && number != "" {
-		after = number
-	}
-	if after != "" {
-		key, ok := parseKey(info.shownShape(), after)
-		if !ok {
-			return nil, false, fmt.Errorf("%w: %.100q is no key of %q, which has the form (%s): write it as the rows show it", ErrInvalid, after, info.Name, info.shownShape())
+// A Search selects a page of rows. Its keys are text, as KeyText writes it, and may have only their first parts.
+type Search struct {
+	Index   string // empty for the order of the table's own keys
+	Key     string // empty for all rows
+	After   string // empty for the first page
+	Reverse bool
+	Limit   int
+}
+
+// Page returns the rows that a search selects. It ends early at PageBytes. It needs no declaration.
+func (info *Info) Page(from rows.Reader, q Search) (page []StoredRow, more bool, err error) {
+	space, shape := info.Name, info.shownShape()
+	if q.Index != "" {
+		if shape, err = info.indexShape(from, q.Index); err != nil {
+			return nil, false, err
 		}
-		r = r.Rest(key)
+		space = indexSpace(info.Name, q.Index)
 	}
-	for key, value := range from.Scan(info.Name, r) {
-		if size += len(key) + len(value); len(page) > 0 && (len(page) >= limit || size > PageBytes) {
+	r, err := info.selected(q, shape)
+	if err != nil {
+		return nil, false, err
+	}
+	size := 0
+	for key, value := range from.Scan(space, r) {
+		row := StoredRow{Key: key, Value: value}
+		if q.Index != "" {
+			indexed, own := splitEntry(key, value)
+			row = StoredRow{Key: own, Value: from.Get(info.Name, own), Indexed: keyText(shape, indexed), Cursor: hexKey + hex.EncodeToString(key)}
+		}
+		if size += len(key) + len(row.Value); len(page) > 0 && (len(page) >= q.Limit || size > PageBytes) {
 			return page, true, nil
 		}
-		page = append(page, StoredRow{key, value})
+		page = append(page, row)
 	}
 	return page, false, nil
+}
+
+// indexShape returns the shape of the keys of an index that has an entry for every row.
+func (info *Info) indexShape(from rows.Reader, name string) (string, error) {
+	r, err := decodeRecord(info.Name, from.Get(recordSpace, []byte(info.Name)))
+	if err != nil {
+		return "", err
+	}
+	switch x := r.index(name); {
+	case x == nil:
+		return "", fmt.Errorf("%w: %q has no index %.100q, or has not begun to build it", ErrInvalid, info.Name, name)
+	case !x.Built:
+		return "", fmt.Errorf("table %q, index %q: it is not built yet: %w", info.Name, name, ErrIndexNotReady)
+	default:
+		return x.Form.KeyShape, nil
+	}
+}
+
+// selected returns the keys that a search reads, if they have a shape.
+func (info *Info) selected(q Search, shape string) (rows.Range, error) {
+	parse := func(text string) ([]byte, error) {
+		if number, _, position := strings.Cut(text, "-"); info.Stream && position && number != "" {
+			text = number
+		}
+		key, ok := parseKey(shape, text)
+		if !ok {
+			return nil, fmt.Errorf("%w: %.100q is no key of %q, which has the form (%s): write it as the rows show it", ErrInvalid, text, cmp.Or(q.Index, info.Name), shape)
+		}
+		return key, nil
+	}
+	r := rows.Range{Reverse: q.Reverse}
+	if q.Key != "" {
+		key, err := parse(q.Key)
+		if err != nil {
+			return r, err
+		}
+		r = r.Prefix(key)
+	}
+	if q.After == "" {
+		return r, nil
+	}
+	key, err := parse(q.After)
+	return r.Rest(key), err
 }
 
 func (info *Info) shownShape() string {
@@ -51,9 +114,11 @@ func (info *Info) shownShape() string {
 const hexKey = "hex:"
 
 // KeyText is ShowKey for a row, unless Page could not read that back.
-func (info *Info) KeyText(key []byte) string {
-	text := ShowKey(info.shownShape(), key)
-	if again, ok := parseKey(info.shownShape(), text); !ok || !bytes.Equal(again, key) {
+func (info *Info) KeyText(key []byte) string { return keyText(info.shownShape(), key) }
+
+func keyText(shape string, key []byte) string {
+	text := ShowKey(shape, key)
+	if again, ok := parseKey(shape, text); !ok || !bytes.Equal(again, key) {
 		return hexKey + hex.EncodeToString(key)
 	}
 	return text

@@ -24,7 +24,7 @@ func TestPagesGoOnAfterTheTextOfAnyKey(t *testing.T) {
 	for _, shape := range []string{format.Shape, "", "of a later release"} {
 		info, after := Info{Name: "t", KeyShape: shape}, ""
 		for i := range keys {
-			page, more, err := info.Page(store, after, false, 1)
+			page, more, err := info.Page(store, Search{After: after, Limit: 1})
 			if err != nil || len(page) != 1 || int(page[0].Value[0]) != i || more != (i < len(keys)-1) {
 				t.Fatalf("shape %q, after %s: %v, %v, %v", shape, after, page, more, err)
 			}
@@ -32,11 +32,11 @@ func TestPagesGoOnAfterTheTextOfAnyKey(t *testing.T) {
 		}
 	}
 	info := Info{Name: "t", KeyShape: format.Shape}
-	if page, _, err := info.Page(store, "eve", false, 9); len(page) != 3 {
+	if page, _, err := info.Page(store, Search{After: "eve", Limit: 9}); len(page) != 3 {
 		t.Errorf("from the first part of a key: %v, %v", page, err)
 	}
 	for _, bad := range []string{`"eve`, `"eve"x`, "eve,", "eve, 1, maybe", "eve, 1, true, 2020-01-01T00:00:00Z, 1", "hex:x"} {
-		if _, _, err := info.Page(store, bad, false, 1); !errors.Is(err, ErrInvalid) {
+		if _, _, err := info.Page(store, Search{After: bad, Limit: 1}); !errors.Is(err, ErrInvalid) {
 			t.Errorf("after %s: %v", bad, err)
 		}
 	}

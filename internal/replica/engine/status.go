@@ -367,6 +367,20 @@ func (h *Reports) Busiest(order traffic.LoadOrder, limit int, listed func(ident.
 	return out
 }
 
+// LoadsOf returns the loads of those of some groups that are led here. It loads none of them.
+func (h *Reports) LoadsOf(groups []ident.GroupID) (led []traffic.GroupLoad) {
+	now := h.exec.Monotonic()
+	for _, g := range groups {
+		switch m, u := h.find(g); {
+		case u != nil && u.Common.Serves():
+			led = append(led, traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: u.Size + h.rowBytes(g, u.Common.Member), Timers: int64(u.Timers)}})
+		case m != nil && m.info.Load().Role == consensus.Leader:
+			led = append(led, traffic.GroupLoad{Group: g, Load: m.measured(now)})
+		}
+	}
+	return led
+}
+
 func (m *member) measured(now int64) traffic.Load {
 	a := &m.applier
 	l := traffic.Load{Bytes: m.applier.Snapshots.StoredBytes() + a.Snapshots.LogBytes(), Timers: a.TimerCount()}

@@ -24,6 +24,8 @@ type RowsRequest struct {
 	Reverse      bool
 	Limit        int
 	State        bool // it also asks for StoredRows.State
+	// Index and Key are those of tables.Search. Release 5 ignores them.
+	Index, Key string `msgpack:",omitempty"`
 }
 
 // StoredRows answers a RowsRequest.
@@ -33,6 +35,8 @@ type StoredRows struct {
 	Page   []tables.StoredRow
 	More   bool
 	State  []byte // see object.Object.Data; only of an object that has Tables
+	// Searched confirms that the leader has understood the Index and Key of the request.
+	Searched bool `msgpack:",omitempty"`
 }
 
 // ReadRows answers like a linearizable query. This node's member must lead.
@@ -63,15 +67,17 @@ func (r RowsRequest) read(name string, a *applier.Applier, s *rsm.State) (out St
 		return out, fmt.Errorf("group %q: %w", name, s.SealedError())
 	}
 	a.ExamineTables(s, math.MaxInt64)
+	searches := r.Index != "" || r.Key != ""
+	out.Searched = searches
 	if s.Ledger.Dormant() { // its history may not have taken its rows yet
-		return StoredRows{Index: s.Index}, nil
+		return StoredRows{Index: s.Index, Searched: searches}, nil
 	}
 	if out.Index, out.Tables = s.Index, s.Tables(); r.State && len(out.Tables) > 0 {
 		out.State = s.Object.Data()
 	}
 	for _, info := range out.Tables {
 		if info.Name == r.Table {
-			out.Page, out.More, err = info.Page(timeline.Shown(s.Object.Rows()), r.After, r.Reverse, r.Limit)
+			out.Page, out.More, err = info.Page(timeline.Shown(s.Object.Rows()), tables.Search{Index: r.Index, Key: r.Key, After: r.After, Reverse: r.Reverse, Limit: r.Limit})
 		}
 	}
 	return out, cmp.Or(a.Unread(s), err)

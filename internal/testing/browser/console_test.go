@@ -76,7 +76,7 @@ func TestConsole(t *testing.T) {
 	p.do(chromedp.KeyEvent("order/2026-0001"))
 	p.await("one group", `document.querySelectorAll('tbody tr').length === 1`)
 	p.do(chromedp.KeyEvent(kb.Enter))
-	p.await("its members and its history", `document.querySelectorAll('[aria-label=Members] tbody tr').length === 3 && document.querySelector('[aria-label=History]')?.innerText.includes('leader elected')`)
+	p.await("its members and its elections", `document.querySelectorAll('[aria-label=Members] tbody tr').length === 3 && document.querySelector('[aria-label="Elections and moves"]')?.innerText.includes('leader elected')`)
 	p.picture("console-phone", 390, 780, "light")
 
 	p.run(fmt.Sprintf("location.hash = '#/group/%s'", url.PathEscape(hostile)))

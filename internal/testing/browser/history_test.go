@@ -52,13 +52,12 @@ func TestHistoryInABrowser(t *testing.T) {
 	click := func(what string, rows int) {
 		p.await(what, `document.querySelector('`+what+`')`)
 		p.run(`document.querySelector('` + what + `').click()`)
-		p.await(fmt.Sprint(rows, " changes"), fmt.Sprint(`document.querySelectorAll('[aria-label=Changes] tbody tr').length === `, rows))
+		p.await(fmt.Sprint(rows, " changes"), fmt.Sprint(`document.querySelectorAll('[aria-label=History] tbody tr').length === `, rows))
 	}
 	click("#history button", 20)
-	p.picture("console-history", 1240, 1900, "light")
 	click("#read-older", 30)
 	p.run(`Object.entries({table: 'posts', key: '2', operation: 'edit'}).forEach(([name, value]) => { document.forms.history[name].value = value })`)
 	click("#history button", 3)
-	p.await("the field that differs, with HTML as text", `!document.querySelector('#read-older') && document.querySelector('mark').innerText === '"Title": "<b>Title</b> 12"'`)
+	p.await("the field that differs, with HTML as text", `!document.querySelector('#read-older') && document.querySelector('del').parentNode.innerText === 'Title "<b>Title</b> 12" → "<b>Title</b> 2"'`)
 	p.check()
 }

@@ -53,7 +53,6 @@ func TestRowsAndStreamsInABrowser(t *testing.T) {
 		p.await("the key "+step[1], `document.querySelector('[aria-label=Rows] td').innerText === '`+step[1]+`'`)
 	}
 	p.await("the last page, with HTML as text", `document.querySelector('[data-turn=next]').disabled && document.querySelector('[aria-label=Rows]').innerText.includes('<b>')`)
-	p.picture("console-rows", 1240, 800, "light")
 	p.check()
 
 	p.run(`{ window.heard = []; window.source = new EventSource('/v1/groups/orders/follow/events?after=0');

@@ -3,9 +3,12 @@
 import { movesLeft } from './fleet.js';
 import { h } from './dom.js';
 import { command, events, groupLink, leader, moves, panel, quiet, table, tag } from './parts.js';
-import { count, words } from './words.js';
+import { bytes, count, rate, words } from './words.js';
 
 const pageSize = 50;
+const orders = { size: 'the largest first', load: 'the busiest first' };
+
+const orderOf = (page) => (Object.hasOwn(orders, page.query.get('by')) ? page.query.get('by') : '');
 
 // link returns the address of the list of groups with other filters.
 function link(page, changes) {
@@ -17,8 +20,8 @@ function link(page, changes) {
 
 export const groups = {
   questions: (page) => {
-    const query = new URLSearchParams({ limit: pageSize + 1 });
-    for (const name of ['prefix', 'type', 'node', 'after']) if (page.query.get(name)) query.set(name, page.query.get(name));
+    const query = new URLSearchParams(orderOf(page) ? { limit: pageSize, by: orderOf(page) } : { limit: pageSize + 1, load: true });
+    for (const name of ['prefix', 'type', 'node', ...(orderOf(page) ? [] : ['after'])]) if (page.query.get(name)) query.set(name, page.query.get(name));
     return [`/v1/groups?${query}`];
   },
   show: (page, answer) => {
@@ -26,22 +29,28 @@ export const groups = {
     const all = answer('/v1/status')?.answer?.groups;
     return panel('Groups', answer(groups.questions(page)[0]), (list) => [
       list.length === 0 ? quiet('No group matches.') : groupTable(list.slice(0, pageSize), page),
+      orderOf(page) && quiet(orderOf(page) === 'load' ? `At most ${pageSize} groups are shown, and only those that had calls in the last 10 seconds. ` : `At most ${pageSize} groups are shown. `,
+        h('a', { href: link(page, { by: '' }) }, 'List all by name')),
       h('div', { class: 'pager' },
         page.query.get('after') && h('a', { href: link(page, {}) }, 'First page'),
         list.length > pageSize && h('a', { href: link(page, { after: list[pageSize - 1].name }), rel: 'next' }, 'Next page')),
-    ], h('div', { class: 'filters' }, filters.length === 0 && all != null && h('span', { class: 'quiet' }, `${count(all, 'group')}, by name`),
+    ], h('div', { class: 'filters' }, filters.length === 0 && all != null && h('span', { class: 'quiet' }, `${count(all, 'group')}, ${orders[orderOf(page)] ?? 'by name'}`),
       filters.map(([name, text]) => h('a', { class: 'filter', href: link(page, { [name]: '' }), title: 'Remove this filter' }, `${text} `, h('strong', {}, page.query.get(name)), ' ✕'))));
   },
 };
 
+// groupTable lists groups. On the page of all groups, its headings sort them.
 export function groupTable(list, page) {
-  return table(['Name', 'Type', 'Leader', 'Members'], list.map((g) => ({
+  const sorts = (text, by) => (page ? { text, link: link(page, { by }), current: orderOf(page) === by } : text);
+  return table([sorts('Name', ''), 'Type', 'Leader', 'Members', sorts('#Size', 'size'), sorts('#Calls/s', 'load')], list.map((g) => ({
     key: g.name,
     cells: [
       groupLink(g.name),
       page ? h('a', { href: link(page, { type: g.type }), title: 'Only this type' }, g.type) : g.type,
       g.unused ? h('span', { class: 'quiet' }, 'not used yet') : leader(g),
       [g.members.join(' '), !g.unused && missing(g)],
+      g.load ? bytes(g.load.bytes) : '–',
+      g.load ? rate(g.load.commands_per_second + g.load.queries_per_second) : '–',
     ],
   })));
 }

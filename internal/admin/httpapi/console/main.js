@@ -3,9 +3,12 @@
 import { act } from './acts.js';
 import { h, update } from './dom.js';
 import * as fleet from './fleet.js';
+import { readHistory, readHistoryOfRow } from './history.js';
 import * as inside from './inside.js';
 import { groups, happened, moving } from './lists.js';
 import { allowActs, copy } from './parts.js';
+import * as reads from './reads.js';
+import * as rows from './rows.js';
 import { Stream } from './stream.js';
 import { group, node } from './things.js';
 import { clock, count, now } from './words.js';
@@ -34,7 +37,7 @@ function decoded(text) {
 
 let page = pageOf(location.hash);
 const stream = new Stream(render, () => sessionStorage.getItem(stored));
-inside.connect(stream.token, render);
+reads.connect(stream.token, render);
 
 function open() {
   const before = page;
@@ -44,7 +47,7 @@ function open() {
   const other = before.name !== page.name || before.thing !== page.thing;
   if (other) {
     main.replaceChildren();
-    inside.forget();
+    reads.forget();
   }
   render();
   if (other) scrollTo(0, 0);
@@ -91,8 +94,9 @@ function login() {
 document.addEventListener('submit', (event) => {
   event.preventDefault();
   if (event.target.id === 'query') return inside.runQuery(event.target);
-  if (event.target.id === 'history') return inside.readHistory(event.target);
-  inside.forget();
+  if (event.target.id === 'find-rows') return rows.searchRows(event.target);
+  if (event.target.id === 'history') return readHistory(event.target);
+  reads.forget();
   sessionStorage.setItem(stored, new FormData(event.target).get('token').trim());
   stream.reconnect();
 });
@@ -103,9 +107,11 @@ document.addEventListener('click', (event) => {
   if (button?.dataset.path) act(button, sessionStorage.getItem(stored));
   if (button?.id === 'read-state') inside.readState();
   if (button?.id === 'read-tables') inside.readTables();
-  if (button?.id === 'read-older') inside.readHistory();
-  if (button?.dataset.table) inside.openTable(button.dataset.table);
-  if (button?.dataset.turn) inside.turnPage(button.dataset.turn);
+  if (button?.id === 'read-older') readHistory();
+  if (button?.dataset.table) rows.openTable(button.dataset.table);
+  if (button?.dataset.open) rows.openRow(Number(button.dataset.open));
+  if (button?.dataset.of) readHistoryOfRow(button.dataset.of, button.dataset.changes);
+  if (button?.dataset.turn) rows.turnPage(button.dataset.turn);
 });
 
 document.addEventListener('change', (event) => {

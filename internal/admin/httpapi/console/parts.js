@@ -28,12 +28,14 @@ export function panel(title, answer, show, aside) {
 }
 
 // table shows rows of cells, {key, cells}. A heading that begins with "#" is that of numbers. If it is wide, each row becomes a list of
-// its cells where there is little room.
-export function table(headings, rows, wide) {
+// its cells where there is little room. A heading that sorts the table is {text, link, current}.
+export function table(columns, rows, wide) {
+  const headings = columns.map((column) => column.text ?? column);
+  const head = (text, { link, current }) => (typeof link === 'string' ? h('a', { href: link, class: 'sorts', 'aria-current': current && 'true' }, text) : text);
   const numeric = headings.map((heading) => heading.startsWith('#'));
   const cell = (content, i) => h('td', { class: numeric[i] && 'number', 'data-label': headings[i].replace('#', '') }, content);
   return h('div', { class: 'scroll' }, h('table', { class: wide && 'wide' },
-    h('thead', {}, h('tr', {}, headings.map((heading, i) => h('th', { scope: 'col', class: numeric[i] && 'number' }, heading.replace('#', ''))))),
+    h('thead', {}, h('tr', {}, headings.map((heading, i) => h('th', { scope: 'col', class: numeric[i] && 'number' }, head(heading.replace('#', ''), columns[i]))))),
     h('tbody', {}, rows.map((row) => h('tr', { 'data-key': row.key }, row.cells.map(cell))))));
 }
 

@@ -28,7 +28,7 @@ export const group = {
           ['Leader', [leader(g), g.leader && g.preferred && g.preferred !== g.leader && h('span', { class: 'quiet' }, ` should be ${g.preferred}`)]],
           ['Term', number(g.term)], ['Commit index', number(g.commit)],
           ['Calls', `${rate(g.load.commands_per_second)} commands/s, ${rate(g.load.queries_per_second)} queries/s`],
-          ['Size', `${bytes(g.snapshot_size)} snapshot, ${bytes(g.log_bytes)} log`],
+          ['Size', bytes(g.load.bytes)],
           ['State', g.unloaded ? 'asleep, on disk only' : g.asleep ? 'asleep' : 'awake'], ['Recovered', g.recovered],
           ['Keys', ledger?.keys > 0 && `${number(ledger.keys)} of ${number(ledger.max_keys)}`],
           ['Decisions kept', ledger?.decisions > 0 && number(ledger.decisions)],
@@ -37,11 +37,24 @@ export const group = {
       panel('Members', status, () => members(g)),
       inside(g),
       h('div', { class: 'columns' },
-        h('div', {}, ledger && owed(ledger, g.name), pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
-        panel('History', history, (list) => events(list, g.name))),
+        h('div', {}, size(g), ledger && owed(ledger, g.name), pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
+        panel('Elections and moves', history, (list) => events(list, g.name))),
     ];
   },
 };
+
+// size explains the one size that all pages show for a group.
+function size(g) {
+  const saved = Math.min(g.snapshot_size, g.load.bytes);
+  const part = (name, n, means) => ({ key: name, cells: [name, bytes(n).replace(' ', '\u00a0'), h('span', { class: 'quiet' }, means)] });
+  return panel('Size', { answer: g }, () => [
+    h('p', { class: 'why' }, `Each replica stores about ${bytes(g.load.bytes)}.`),
+    table(['Part', '#Size', 'What it is'], [
+      part('Saved', saved, 'The state, tables, indexes and history in the last snapshot, and any rows on disk'),
+      part('Log', g.load.bytes - saved, 'The changes since that snapshot, including values that were overwritten'),
+    ]),
+  ]);
+}
 
 const caughtUp = 250; // entries that a member may lack while its group can rely on it
 
@@ -77,12 +90,12 @@ const owed = (l, name) => [
 const why = (e) => [
   h('p', { class: 'why' }, e.reason || `Placed on ${e.target.join(', ')} when the group was added`, ` (${since(e.since)} ago).`),
   e.next && h('p', {}, `Next: ${e.next}.`, e.held && ` It waits: ${e.held}.`),
-  e.usage && h('p', { class: 'why' }, `It is placed by its ${[e.usage.bytes && `size (${bytes(e.usage.bytes)})`, e.usage.calls_per_second && `load (${rate(e.usage.calls_per_second)} calls/s)`].filter(Boolean).join(' and ')}.`),
+  e.usage && h('p', { class: 'why' }, `It is placed by its ${[e.usage.bytes && 'size', e.usage.calls_per_second && 'load'].filter(Boolean).join(' and ')}.`),
   e.candidates.some((c) => c.usage) && candidates(e.candidates),
 ];
 
 // candidates shows the nodes of a group, and the first others by rank.
-const candidates = (all) => table(['Node', '#Bytes', '#Calls/s', 'Why'], [...all.filter((c) => c.member), ...all.filter((c) => !c.member).slice(0, 5)].map((c) => ({
+const candidates = (all) => table(['Node', '#Its bytes', '#Its calls/s', 'Why'], [...all.filter((c) => c.member), ...all.filter((c) => !c.member).slice(0, 5)].map((c) => ({
   key: c.node, cells: [nodeLink(c.node), bytes(c.usage?.bytes ?? 0).replace(' ', '\u00a0'), rate(c.usage?.calls_per_second), c.why],
 })), true);
 
@@ -105,7 +118,7 @@ const undrain = (n) => command(`fleetctl node undrain ${operand(n.name)}`, {
 });
 
 export const node = {
-  questions: (page) => [`/v1/nodes/${segment(page.thing)}/check`, `/v1/nodes/${segment(page.thing)}/drain`, `/v1/groups?node=${encodeURIComponent(page.thing)}&limit=20`, '/v1/balance/skew'],
+  questions: (page) => [`/v1/nodes/${segment(page.thing)}/check`, `/v1/nodes/${segment(page.thing)}/drain`, `/v1/groups?node=${encodeURIComponent(page.thing)}&limit=20&load=true`, '/v1/balance/skew'],
   show: (page, answer) => {
     const status = answer('/v1/status');
     const [check, drain, groups, skew] = node.questions(page).map(answer);

@@ -1,0 +1,99 @@
+package fleet_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin/api"
+)
+
+func TestRowsAreFoundByKeyAndByIndex(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs()
+		group.Index(c.members, "email", func(m clubMember) string { return m.Email })
+		node := fleettest.Start(t, 3, c).Node(0)
+		r := clubRig{t, c, patiently(t), node}
+		for id, email := range []string{"bob", "ann", "anna", "ann", "bob", "ann"} {
+			r.joins("a", clubMember{ID: id, Email: email}, nil)
+		}
+		for f, want := range map[view.RowFilter]string{
+			{Key: "3"}:                   "3",
+			{Key: "7"}:                   "",
+			{Index: "email"}:             `1"ann" 3"ann" 5"ann" 2"anna" 0"bob" 4"bob"`,
+			{Index: "email", Key: "ann"}: `1"ann" 3"ann" 5"ann"`,
+			{Index: "email", Key: "ann", Reverse: true}: `5"ann" 3"ann" 1"ann"`,
+			{Index: "email", Key: "an"}:                 "",
+		} {
+			var got []string
+			for f.Table, f.Limit = "members", 2; ; {
+				page, err := node.GroupRows(r.ctx, "a", f)
+				r.must(err)
+				for _, row := range page.Rows {
+					if got = append(got, row.Key+row.Indexed); !strings.Contains(string(row.Value), `"ID":`+row.Key) {
+						t.Errorf("the row %s is %s", row.Key, row.Value)
+					}
+				}
+				if f.After = page.Next; f.After == "" {
+					break
+				}
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("%+v finds %v, want %s", f, got, want)
+			}
+		}
+		for _, f := range []view.RowFilter{{Table: "members", Key: "ann"}, {Table: "members", Index: "age"}, {Key: "3"}} {
+			if _, err := node.GroupRows(r.ctx, "a", f); !errors.Is(err, group.ErrInvalidArgument) {
+				t.Errorf("%+v: %v", f, err)
+			}
+		}
+	})
+}
+
+func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		c := newClubs()
+		node := fleettest.Start(t, 4, c).Node(0)
+		r := clubRig{t, c, t.Context(), node}
+		for name, bytes := range map[string]int{"eu/a": 20_000, "eu/b": 90_000, "eu/c": 50_000, "us/a": 200_000} {
+			r.joins(name, clubMember{Email: strings.Repeat("x", bytes)}, nil)
+		}
+		time.Sleep(time.Second) // a leader publishes its size after it has answered
+		expect := func(about api.About, want string) {
+			t.Helper()
+			all, err := node.ListGroupsAbout(r.ctx, about)
+			r.must(err)
+			var got []string
+			for _, g := range all {
+				status, err := node.GroupStatus(r.ctx, g.Name)
+				r.must(err)
+				if got = append(got, g.Name); g.Load == nil || g.Load.Bytes != status.Load.Bytes {
+					t.Errorf("%s is listed with %+v, and has %+v", g.Name, g.Load, status.Load)
+				}
+			}
+			if fmt.Sprint(got) != want {
+				t.Errorf("%+v lists %v, want %s", about, got, want)
+			}
+		}
+		for range 2 { // awake, and then on disk only
+			expect(api.About{Load: true, After: "eu/a", Limit: 2}, "[eu/b eu/c]")
+			expect(api.About{By: "size", Limit: 3}, "[us/a eu/b eu/c]")
+			expect(api.About{By: "size", Prefix: "eu/", Limit: 2}, "[eu/b eu/c]")
+			expect(api.About{By: "size", Type: "other", Limit: 2}, "[]")
+			time.Sleep(3 * time.Minute)
+		}
+		r.joins("eu/a", clubMember{ID: 1}, nil)
+		time.Sleep(time.Second)
+		expect(api.About{By: "load", Limit: 9}, "[eu/a]")
+		if _, err := node.ListGroupsAbout(r.ctx, api.About{By: "size", After: "eu/a"}); !errors.Is(err, group.ErrInvalidArgument) {
+			t.Errorf("a second page: %v", err)
+		}
+	})
+}

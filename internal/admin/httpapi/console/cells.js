@@ -1,0 +1,41 @@
+// Turns rows of JSON into typed columns.
+
+import { h } from './dom.js';
+
+const mostColumns = 40;
+const mostOfCell = 200; // characters
+
+export const isRecord = (value) => value !== null && typeof value === 'object' && !Array.isArray(value) && !JSON.isRawJSON?.(value);
+
+const timeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
+
+function typeOf(value) {
+  if (typeof value === 'number' || JSON.isRawJSON?.(value)) return 'number';
+  if (typeof value === 'string') return timeForm.test(value) ? 'time' : 'text';
+  if (typeof value === 'boolean') return 'boolean';
+  return Array.isArray(value) ? 'list' : 'object';
+}
+
+// columnsOf returns the columns of some values, {name, type, of}, and how many more there are. Values that are not all records have one column.
+export function columnsOf(values) {
+  const names = values.every(isRecord) ? [...new Set(values.flatMap(Object.keys))] : [];
+  const columns = names.length === 0 ? [{ name: 'Value', of: (value) => value }]
+    : names.slice(0, mostColumns).map((name) => ({ name, of: (value) => (Object.hasOwn(value, name) ? value[name] : undefined) }));
+  for (const column of columns) {
+    const types = [...new Set(values.map(column.of).filter((value) => value != null).map(typeOf))].sort().join();
+    column.type = types === 'text,time' ? 'text' : types.includes(',') ? 'mixed' : types;
+  }
+  return { columns, more: Math.max(0, names.length - mostColumns) };
+}
+
+export const shortened = (text, most = mostOfCell) => (text.length > most ? `${text.slice(0, most)} …` : text);
+
+// cell shows a value in a column of a type. Where the type does not say what a value is, it is shown as JSON.
+export function cell(value, type) {
+  if (value === undefined) return '';
+  if (value === null || value === '') return h('span', { class: 'quiet absent' }, value === null ? 'null' : 'empty');
+  if (type === 'text') return h('bdi', {}, shortened(value));
+  if (type === 'time') return h('time', { datetime: value, title: value }, value.replace('T', ' ').replace(/\.\d+/, ''));
+  const text = shortened(JSON.stringify(value));
+  return type === 'number' || type === 'boolean' ? text : h('code', {}, text);
+}

@@ -1,0 +1,87 @@
+// Shows the rows of a table or stream, and searches them by key or by index.
+
+import { cell, columnsOf, shortened } from './cells.js';
+import { h } from './dom.js';
+import { quiet, segment } from './parts.js';
+import { changed, mostShown, outcome, pageRows, request, section, seen } from './reads.js';
+import { clock, count, number } from './words.js';
+
+// read shows a page. The trail of a search has the cursor of that page, after those of the pages before.
+function read(search) {
+  const { table, index, key, reverse, trail } = search;
+  const given = Object.entries({ table, index, key, reverse, limit: pageRows, after: trail.at(-1) }).filter(([, value]) => value);
+  Object.assign(seen, { search, opened: null });
+  request('rows', `groups/${segment(seen.name)}/rows?${new URLSearchParams(given)}`, (page) => {
+    search.about = page.tables[0];
+    return page;
+  });
+}
+
+let opened = 0; // each click on a table gets an empty form
+
+export const openTable = (table) => read({ table, form: ++opened, index: '', key: '', reverse: false, trail: [] });
+
+export function searchRows(form) {
+  const fields = new FormData(form);
+  read({ ...seen.search, index: fields.get('index') ?? '', key: fields.get('key'), trail: [] });
+}
+
+export function turnPage(to) {
+  const { reverse, trail } = seen.search;
+  if (to === 'reverse') read({ ...seen.search, reverse: !reverse, trail: [] });
+  else if (to === 'back') read({ ...seen.search, trail: trail.slice(0, -1) });
+  else if (seen.rows.next) read({ ...seen.search, trail: [...trail, seen.rows.next] });
+}
+
+// openRow shows or hides the whole row at a position of the page.
+export function openRow(position) {
+  seen.opened = seen.opened === position ? null : position;
+  changed();
+}
+
+export function rowsPanel() {
+  const { search, rows: page } = seen;
+  if (!search) return false;
+  const turn = (to, text, possible) => h('button', { type: 'button', 'data-turn': to, disabled: !possible }, text);
+  const buttons = [turn('reverse', search.reverse ? 'From the first' : 'From the last', true), turn('back', 'Back', search.trail.length > 0), turn('next', 'Next', page.next || page.waiting)];
+  return section('Rows', buttons, searchForm(search),
+    page.rows ? [
+      page.rows.length > 0 ? grid(page.rows, search) : quiet(search.key ? 'No row has this key.' : 'There are no rows.'),
+      quiet(`Page ${search.trail.length + 1} of ${search.table}, read at ${clock(page.at)} (log index ${number(page.index)}).`),
+    ] : outcome(page));
+}
+
+function searchForm({ form, about }) {
+  const label = about?.stream ? 'Number' : 'Key, or its first parts';
+  return h('form', { id: 'find-rows', 'data-key': `search ${form}` },
+    h('select', { name: 'index', 'aria-label': 'Search by' }, h('option', { value: '' }, about?.stream ? 'By number' : 'By key'),
+      about?.indexes?.map((x) => h('option', { value: x.name }, `By index ${x.name}`))),
+    h('input', { name: 'key', 'aria-label': label, placeholder: label, autocomplete: 'off', spellcheck: 'false' }),
+    h('button', { type: 'submit' }, 'Find'));
+}
+
+function grid(rows, { table, index, about }) {
+  const { columns, more } = columnsOf(rows.map((r) => r.value));
+  const heading = (name, type) => h('th', { scope: 'col', class: type === 'number' && 'number' }, h('bdi', {}, name), h('span', { class: 'type' }, type));
+  const own = [ // the columns that are no fields
+    { name: about.stream ? 'Number' : 'Key', of: (r) => h('code', {}, shortened(r.key)) },
+    index && { name: `Index ${index}`, of: (r) => h('code', {}, shortened(r.indexed)) },
+    about.stream && { name: 'Appended', of: (r) => cell(r.time, 'time') },
+  ].filter(Boolean);
+  const row = (r, i) => [
+    h('tr', { 'data-key': `row ${i}` },
+      own.map((c) => h('td', {}, c.of(r))),
+      columns.map((c) => h('td', { class: c.type === 'number' && 'number' }, cell(c.of(r.value), c.type))),
+      h('td', { class: 'actions' }, r.note && h('span', { class: 'note', title: r.note }, 'Note '),
+        h('button', { type: 'button', 'data-open': i, 'aria-expanded': String(seen.opened === i) }, 'JSON'),
+        !about.stream && h('button', { type: 'button', 'data-changes': r.key, 'data-of': table }, 'History'))),
+    seen.opened === i && h('tr', { 'data-key': 'opened', class: 'opened' }, h('td', { colspan: own.length + columns.length + 1 },
+      r.note && h('p', { class: 'note' }, `${r.note}.`), h('pre', { tabindex: '0' }, shortened(JSON.stringify(r.value, null, 2), mostShown)))),
+  ];
+  return [
+    h('div', { class: 'scroll grid' }, h('table', {},
+      h('thead', {}, h('tr', {}, own.map((c) => heading(c.name)), columns.map((c) => heading(c.name, c.type)), h('th', { class: 'actions' }))),
+      h('tbody', {}, rows.map(row)))),
+    more > 0 && quiet(`The JSON of a row shows ${count(more, 'more field')}.`),
+  ];
+}
