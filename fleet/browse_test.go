@@ -48,7 +48,7 @@ func TestRowsAreFoundByKeyAndByIndex(t *testing.T) {
 				t.Errorf("%+v finds %v, want %s", f, got, want)
 			}
 		}
-		for _, f := range []view.RowFilter{{Table: "members", Key: "ann"}, {Table: "members", Index: "age"}, {Key: "3"}} {
+		for _, f := range []view.RowFilter{{Table: "members", Key: "ann"}, {Table: "members", Index: "age"}, {Key: "3"}, {Table: "members", Index: "email", After: "3"}} {
 			if _, err := node.GroupRows(r.ctx, "a", f); !errors.Is(err, group.ErrInvalidArgument) {
 				t.Errorf("%+v: %v", f, err)
 			}
@@ -65,7 +65,7 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 		for name, bytes := range map[string]int{"eu/a": 20_000, "eu/b": 90_000, "eu/c": 50_000, "us/a": 200_000} {
 			r.joins(name, clubMember{Email: strings.Repeat("x", bytes)}, nil)
 		}
-		time.Sleep(time.Second) // a leader publishes its size after it has answered
+		time.Sleep(time.Second) // while a snapshot is being written, the size lacks the log that it replaces
 		expect := func(about api.About, want string) {
 			t.Helper()
 			all, err := node.ListGroupsAbout(r.ctx, about)

@@ -2,12 +2,14 @@ package fleet_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/grouptest"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 func TestATypeCanRefuseQueriesOfThePast(t *testing.T) {
@@ -39,13 +41,18 @@ func TestATypeCanRefuseQueriesOfThePast(t *testing.T) {
 			}
 		}
 
-		then, untyped := group.AsOf(time.Now()), []byte("\x03get\x80") // only the replica can refuse a query that names no type
+		before := time.Now()
+		then, untyped := group.AsOf(before), []byte("\x03get\x80") // only the replica can refuse a query that names no type
 		if _, err := f.Node(0).Query(ctx, "a", untyped, then); !errors.Is(err, group.ErrNoHistory) {
 			t.Errorf("a query without a type: %v", err)
 		}
 		time.Sleep(time.Second)
 		if _, err := set.Call(ctx, f.Node(0), "a", 2); err != nil {
 			t.Fatal(err)
+		}
+		past := relation.Scan{Parts: []relation.Part{partOf(t, f.Node(0), "safe", "value")}, AsOf: before}
+		if lines, err := scanWith(ctx, f.Node(0), past, nil); len(lines) != 1 || !strings.HasSuffix(lines[0], "1") {
+			t.Errorf("an operator's scan of the past: %q, %v", lines, err)
 		}
 		f.Deploy(0, open)
 		if n, err := get.Call(ctx, f.Node(0), "a", then); n != 1 {

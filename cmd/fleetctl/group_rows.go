@@ -50,7 +50,7 @@ func newGroupRows(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&f.After, "after", "", "start after this key, written as in the KEY column")
+	cmd.Flags().StringVar(&f.After, "after", "", "start after this key, written as in the KEY column; with --index, at the cursor that the last page printed")
 	cmd.Flags().StringVar(&f.Key, "key", "", "print only the rows with this key, or whose key begins with these parts")
 	cmd.Flags().StringVar(&f.Index, "index", "", "list the rows in the order of this index, and apply --key to it")
 	cmd.Flags().BoolVar(&f.Reverse, "reverse", false, "list in descending key order")

@@ -30,7 +30,7 @@ func listLimit(limit int) int {
 type Busiest struct {
 	Order traffic.LoadOrder
 	Limit int
-	// These are for lists of groups, see loadsHere. Release 5 ignores them.
+	// List is for lists of groups, see loadsHere. Release 5 ignores it.
 	List *loadFilter `msgpack:",omitempty"`
 }
 
@@ -41,12 +41,13 @@ type Busy struct {
 	Refused   []view.Refused
 	Slow      []timing.Operation `msgpack:",omitempty"`
 	Conflicts []view.Conflicts   `msgpack:",omitempty"`
+	Filtered  bool               `msgpack:",omitempty"` // the node has applied Busiest.List
 }
 
 // BusiestHere answers rpc.OpBusiest: the groups that this node leads, the calls that it has refused, its slow operations and its conflicts.
 func (in *Inspector) BusiestHere(r Busiest) Busy {
 	if r.List != nil {
-		return Busy{Groups: in.loadsHere(r)}
+		return Busy{Groups: in.loadsHere(r), Filtered: true}
 	}
 	limit := listLimit(r.Limit)
 	led := in.Reports.Busiest(r.Order, limit, in.listsGroup)

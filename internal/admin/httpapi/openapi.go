@@ -53,7 +53,7 @@ var descriptions = []description{
 	asks(api.EraseProgress, "up to when the fleet has erased, and how far each node is"),
 	asks(api.GossipMembers, "the nodes that the gossip of this node knows"),
 
-	asks(api.ListGroups, "groups, sorted by name; with by, those with the most size, load or timers instead"),
+	asks(api.ListGroups, "groups, sorted by name; with by, those with the most size, load or timers among the groups whose leader answers"),
 	asks(api.GroupStatus, "a group with its members"),
 	asks(api.Explain, "why a group is on its nodes"),
 	asks(api.Top, "the groups with the most load, state or timers"),

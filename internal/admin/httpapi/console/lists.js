@@ -29,7 +29,7 @@ export const groups = {
     const all = answer('/v1/status')?.answer?.groups;
     return panel('Groups', answer(groups.questions(page)[0]), (list) => [
       list.length === 0 ? quiet('No group matches.') : groupTable(list.slice(0, pageSize), page),
-      orderOf(page) && quiet(orderOf(page) === 'load' ? `At most ${pageSize} groups are shown, and only those that had calls in the last 10 seconds. ` : `At most ${pageSize} groups are shown. `,
+      orderOf(page) && quiet(`This list has at most ${pageSize} groups, and none ${orderOf(page) === 'load' ? 'that is idle or ' : ''}whose leader does not answer. `,
         h('a', { href: link(page, { by: '' }) }, 'List all by name')),
       h('div', { class: 'pager' },
         page.query.get('after') && h('a', { href: link(page, {}) }, 'First page'),
