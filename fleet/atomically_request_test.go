@@ -27,7 +27,7 @@ func TestAKeyForOneRequestRefusesAnother(t *testing.T) {
 		first := runs
 		call(bound.For("ann", "bob"), 193, nil)
 		call(plain, 193, nil)
-		for _, other := range []group.StoredKey{bound.For("ann", "eve"), bound.For("an", "nbob"), bound.For(), bound, plain.For("ann", "bob")} {
+		for _, other := range []group.StoredKey{bound.For("ann", "eve"), bound.For("an", "nbob"), bound.For("x").For("ann", "bob"), bound.For(), bound, plain.For("ann", "bob")} {
 			call(other, 0, group.ErrKeyReused)
 		}
 		if runs != first {

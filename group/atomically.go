@@ -65,9 +65,9 @@ func (d *Definition[S]) KeyIn(group, key string) StoredKey {
 
 // For returns the key for one particular request, which you describe with any strings, such as its arguments. If the key was used
 // for another request, or without For, [AtomicallyWithKey] fails with [ErrKeyReused] instead of returning the stored value. Only a hash
-// of the strings is stored.
+// of the strings is stored. If you call For again, the request is described by the strings of both calls.
 func (k StoredKey) For(request ...string) StoredKey {
-	var all []byte
+	all := []byte(k.request)
 	for _, part := range request {
 		all = append(binary.AppendUvarint(all, uint64(len(part))), part...)
 	}
@@ -136,8 +136,7 @@ func atomically[R any](ctx context.Context, c Caller, under *StoredKey, fn func(
 	if stored {
 		encoded, same := under.value(encoded)
 		if !same {
-			err := fmt.Errorf("it was used for another request: %w", ErrKeyReused)
-			return none, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: err}
+			return none, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: ErrKeyReused}
 		}
 		if value = none; format.Decode(encoded, &value) != nil {
 			return none, lostResult{fmt.Errorf("the transaction was applied before, but its stored value is no %s", reflect.TypeFor[R]())}

@@ -23,7 +23,7 @@ func newGroupRows(a *app) *cobra.Command {
 			"Your token needs the role \"state\" or \"all\".",
 		Example: "  fleetctl group rows channel/7\n" +
 			"  fleetctl group rows channel/7 posts --after 41\n" +
-			"  fleetctl group rows channel/7 posts --index author --key ann\n" +
+			"  fleetctl group rows channel/7 posts --index author --match ann\n" +
 			"  fleetctl group rows channel/7 events --reverse --limit 10",
 		Args:              arguments("GROUP", "[TABLE]"),
 		ValidArgsFunction: a.completeGroups,
@@ -51,8 +51,8 @@ func newGroupRows(a *app) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&f.After, "after", "", "start after this key, written as in the KEY column; with --index, at the cursor that the last page printed")
-	cmd.Flags().StringVar(&f.Key, "key", "", "print only the rows with this key, or whose key begins with these parts")
-	cmd.Flags().StringVar(&f.Index, "index", "", "list the rows in the order of this index, and apply --key to it")
+	cmd.Flags().StringVar(&f.Key, "match", "", "print only the rows with this key, or whose key begins with these parts")
+	cmd.Flags().StringVar(&f.Index, "index", "", "list the rows in the order of this index, and apply --match to it")
 	cmd.Flags().BoolVar(&f.Reverse, "reverse", false, "list in descending key order")
 	cmd.Flags().IntVar(&f.Limit, "limit", 0, "maximum number of rows, up to 1000 (default 100)")
 	return cmd

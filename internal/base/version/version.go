@@ -3,6 +3,7 @@ package version
 
 import (
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -15,7 +16,7 @@ const declared = "v1.6.0-dev"
 
 // Version returns the version of this module in the running program. That is v1.N.0 for release N. A build between releases
 // has the number of the next one followed by -dev, and also its commit if that is known: v1.6.0-dev+0123456789ab. Uncommitted
-// changes add "dirty".
+// changes add "dirty". If a program replaces the module, it may have any code, so a release then adds "replaced".
 var Version = sync.OnceValue(func() string {
 	info, _ := debug.ReadBuildInfo()
 	return of(declared, info)
@@ -23,7 +24,8 @@ var Version = sync.OnceValue(func() string {
 
 // IsExact reports whether a result of Version, in this or an earlier release, identifies the code.
 func IsExact(version string) bool {
-	return !strings.HasPrefix(version, "(") && !strings.HasSuffix(version, "-dev")
+	vague := func(suffix string) bool { return strings.HasSuffix(version, suffix) }
+	return !strings.HasPrefix(version, "(") && !slices.ContainsFunc([]string{"-dev", "dirty", "replaced"}, vague)
 }
 
 func of(declared string, info *debug.BuildInfo) string {
@@ -35,10 +37,17 @@ func of(declared string, info *debug.BuildInfo) string {
 	if dirty {
 		build = append(build, "dirty")
 	}
+	if isReplaced(info) && !strings.HasSuffix(declared, "-dev") {
+		build = append(build, "replaced")
+	}
 	if len(build) == 0 {
 		return declared
 	}
 	return declared + "+" + strings.Join(build, ".")
+}
+
+func isReplaced(info *debug.BuildInfo) bool {
+	return info != nil && slices.ContainsFunc(info.Deps, func(d *debug.Module) bool { return d.Path == module && d.Replace != nil })
 }
 
 const commitDigits = 12 // as in Go's pseudo-versions

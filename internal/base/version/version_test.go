@@ -29,7 +29,7 @@ func TestVersionOfThisModule(t *testing.T) {
 		{"a test", own(""), "v1.6.0", "v1.6.0-dev"},
 		{"no information", nil, "v1.6.0", "v1.6.0-dev"},
 		{"a program that embeds a node", embedded(nil), "v1.6.0", "v1.6.0-dev+0123456789ab"},
-		{"its developer changes raftfleet too", embedded(&debug.Module{Path: "../raftfleet"}), "v1.6.0", "v1.6.0-dev"},
+		{"its developer changes raftfleet too", embedded(&debug.Module{Path: "../raftfleet"}), "v1.6.0+replaced", "v1.6.0-dev"},
 	} {
 		if release, between := of("v1.6.0", c.info), of("v1.6.0-dev", c.info); release != c.release || between != c.between {
 			t.Errorf("%s: %s and %s, want %s and %s", c.name, release, between, c.release, c.between)
@@ -38,7 +38,10 @@ func TestVersionOfThisModule(t *testing.T) {
 }
 
 func TestWhichVersionsIdentifyTheCode(t *testing.T) {
-	for version, want := range map[string]bool{"v1.6.0": true, "v1.6.0-dev+0123456789ab": true, "v1.6.0-dev": false, "(devel)": false, "(unknown)": false} {
+	for version, want := range map[string]bool{
+		"v1.6.0+replaced": false, "v1.6.0+dirty": false,
+		"v1.6.0": true, "v1.6.0-dev+0123456789ab": true, "v1.6.0-dev": false, "(devel)": false, "(unknown)": false,
+	} {
 		if IsExact(version) != want {
 			t.Errorf("%s: want %t", version, want)
 		}

@@ -28,14 +28,21 @@ export function columnsOf(values) {
   return { columns, more: Math.max(0, names.length - mostColumns) };
 }
 
-export const shortened = (text, most = mostOfCell) => (text.length > most ? `${text.slice(0, most)} …` : text);
+export const shortened = (text, most = mostOfCell) => (text.length > most ? `${text.slice(0, most).replace(/\p{Cs}$/u, '')} …` : text);
+
+// asJSON is JSON.stringify, but it escapes all characters that are invisible or that reorder text, and keeps the sign of zero.
+export const asJSON = (value) => (Object.is(value, -0) ? '-0' : JSON.stringify(value))
+  .replace(/[\p{Cc}\p{Zl}\p{Zp}\u200b\u200e\u200f\u202a-\u202e\u2060-\u2069\ufeff]/gu, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
+
+// isPlain reports whether a text can be read without quotes: nothing in it needs an escape, and it has no space at its ends.
+const isPlain = (text) => text.trim() === text && asJSON(text.replace(/["\\]/g, '')).indexOf('\\') < 0;
 
 // cell shows a value in a column of a type. Where the type does not say what a value is, it is shown as JSON.
 export function cell(value, type) {
   if (value === undefined) return '';
   if (value === null || value === '') return h('span', { class: 'quiet absent' }, value === null ? 'null' : 'empty');
-  if (type === 'text') return h('bdi', {}, shortened(value));
-  if (type === 'time') return h('time', { datetime: value, title: value }, value.replace('T', ' ').replace(/\.\d+/, ''));
-  const text = shortened(JSON.stringify(value));
+  if (type === 'text' && isPlain(value)) return h('bdi', {}, shortened(value));
+  if (type === 'time') return h('time', { datetime: value }, value);
+  const text = shortened(asJSON(value));
   return type === 'number' || type === 'boolean' ? text : h('code', {}, text);
 }

@@ -1,7 +1,8 @@
 // Shows the changes that an object keeps in its history.
 
-import { isRecord, shortened } from './cells.js';
+import { asJSON, isRecord, shortened } from './cells.js';
 import { h } from './dom.js';
+import { readableKey } from './keys.js';
 import { command, quiet, segment, table } from './parts.js';
 import { outcome, pageRows, request, section, seen } from './reads.js';
 import { bytes, operand } from './words.js';
@@ -25,12 +26,20 @@ export function readHistoryOfRow(tableName, key) {
   form.scrollIntoView({ block: 'center' });
 }
 
-const json = (value) => shortened(JSON.stringify(value), mostOfValue);
+// json shows one side of a change. Of a long value, it shows the part where the other side begins to differ.
+function json(value, other) {
+  const text = asJSON(value);
+  if (other === undefined || text.length <= mostOfValue) return shortened(text, mostOfValue);
+  const theirs = asJSON(other);
+  let same = 0;
+  while (same < text.length && text[same] === theirs[same]) same++;
+  return shortened(same > 100 ? `… ${text.slice(same - 100).replace(/^\p{Cs}/u, '')}` : text, mostOfValue);
+}
 
 // fields shows what a change has done to a value: the fields that differ, each with its old and new value.
 function fields(old, now) {
   const line = (name, was, is) => h('div', {}, name && [h('bdi', { class: 'quiet' }, name), ' '],
-    was !== undefined && h('del', {}, json(was)), was !== undefined && is !== undefined && ' → ', is !== undefined && h('ins', {}, json(is)));
+    was !== undefined && h('del', {}, json(was, is)), was !== undefined && is !== undefined && ' → ', is !== undefined && h('ins', {}, json(is, was)));
   const sides = [old, now].filter((value) => value !== undefined);
   if (!sides.every(isRecord)) return line('', old, now);
   const field = (value, name) => (value && Object.hasOwn(value, name) ? value[name] : undefined);
@@ -44,14 +53,14 @@ export function historyPanel(g) {
   const filter = (name, label) => h('input', { name, 'data-key': name, 'aria-label': label, placeholder: label, autocomplete: 'off', spellcheck: 'false' });
   const row = (c, i) => ({
     key: String(i),
-    cells: [h('time', { datetime: c.time }, c.time), c.operation ?? '', c.token ?? '', c.table, h('code', {}, shortened(c.key ?? '')), c.kind, fields(c.old, c.new)],
+    cells: [h('time', { datetime: c.time }, c.time), c.operation ?? '', c.token ?? '', c.table, h('code', {}, shortened(readableKey(c.key ?? ''))), c.kind, fields(c.old, c.new)],
   });
   return section('History', command(`fleetctl history ${g.name === 'keep' ? '-- keep' : operand(g.name)}`),
     h('form', { id: 'history' }, filter('table', 'Table'), filter('key', 'Key'), filter('operation', 'Operation'), h('button', { type: 'submit', 'data-key': 'show' }, 'Show')),
     !seen.changes && quiet('The changes of this object, if its type keeps history.'),
     page && [
       quiet(page.since ? `The history begins at ${page.since}, because ${page.cause}.` : 'The history is as old as the object.', ` It has ${bytes(page.bytes)}.`),
-      page.changes.length > 0 ? table(['Time', 'Operation', 'Token', 'Table', 'Key', 'Change', 'Fields'], page.changes.map(row), true) : quiet('No change matches.'),
+      page.changes.length > 0 ? table(['Time', 'Operation', 'Token', 'Table', 'Key', 'Change', 'Fields'], page.changes.map(row), true) : quiet('No change matches.', seen.filter.some(([name]) => name === 'key') && ' A key must be complete, with its text in quotes. The History button of a row fills it in.'),
     ],
     !seen.changes?.changes && outcome(seen.changes),
     seen.changes?.next && h('button', { type: 'button', id: 'read-older' }, 'Older changes'));

@@ -2,6 +2,7 @@
 
 import { cell, columnsOf, shortened } from './cells.js';
 import { h } from './dom.js';
+import { binaryKey, readableKey } from './keys.js';
 import { quiet, segment } from './parts.js';
 import { changed, mostShown, outcome, pageRows, request, section, seen } from './reads.js';
 import { clock, count, number } from './words.js';
@@ -13,6 +14,8 @@ function read(search) {
   Object.assign(seen, { search, opened: null });
   request('rows', `groups/${segment(seen.name)}/rows?${new URLSearchParams(given)}`, (page) => {
     search.about = page.tables[0];
+    // A UUID may be stored as text or as bytes.
+    if (page.rows.length === 0 && seen.search === search && binaryKey(key) !== key) read({ ...search, key: binaryKey(key) });
     return page;
   });
 }
@@ -64,8 +67,8 @@ function grid(rows, { table, index, about }) {
   const { columns, more } = columnsOf(rows.map((r) => r.value));
   const heading = (name, type) => h('th', { scope: 'col', class: type === 'number' && 'number' }, h('bdi', {}, name), h('span', { class: 'type' }, type));
   const own = [ // the columns that are no fields
-    { name: about.stream ? 'Number' : 'Key', of: (r) => h('code', {}, shortened(r.key)) },
-    index && { name: `Index ${index}`, of: (r) => h('code', {}, shortened(r.indexed)) },
+    { name: about.stream ? 'Number' : 'Key', of: (r) => h('code', {}, shortened(readableKey(r.key))) },
+    index && { name: `Index ${index}`, of: (r) => h('code', {}, shortened(readableKey(r.indexed))) },
     about.stream && { name: 'Appended', of: (r) => cell(r.time, 'time') },
   ].filter(Boolean);
   const row = (r, i) => [
