@@ -114,8 +114,10 @@ func TestBrowsingData(t *testing.T) {
 	p.picture("console-rows-phone", 390, 780, "light")
 	p.run(`import('/console/keys.js').then((keys) => { window.keys = keys }); import('/console/cells.js').then((cells) => { window.cells = cells })`)
 	const uuid = `'550e8400-e29b-41d4-a716-446655440022'`
-	p.await("a UUID as bytes, and back", `keys.readableKey(keys.binaryKey('7, ' + `+uuid+`)) === '7,' + `+uuid+` && keys.binaryKey(`+uuid+`).startsWith('"\\x55\\x0e')`)
+	p.await("a UUID as bytes, and back", `keys.readableKey(keys.binaryKey('7, ' + `+uuid+`)) === '7, ' + `+uuid+` && keys.binaryKey(`+uuid+`).startsWith('"\\x55\\x0e')`)
 	p.await("a UUID as the node writes it", `keys.readableKey(`+fmt.Sprintf("%q", strconv.Quote("\x55\x0e\x84\x00\xe2\x9b\x41\xd4\xa7\x16\x44\x66\x55\x44\x00\x22"))+`) === `+uuid)
+	p.await("base64 as bytes, but not a word or a number",
+		`keys.binaryKey('aGk=, true, 12345678') === '"\\x68\\x69", true, 12345678'`)
 	p.await("quotes only where they are needed",
 		`['a "b"', ' a', 'a\nb', 'a\u202eb'].map((text) => cells.cell(text, 'text').textContent).join('|') === 'a "b"|" a"|"a\\nb"|"a\\u202eb"'`)
 	p.await("that text has stayed text", `document.title !== 'owned' && !document.querySelector('main img')`)

@@ -36,6 +36,8 @@ function json(value, other) {
   return shortened(same > 100 ? `… ${text.slice(same - 100).replace(/^\p{Cs}/u, '')}` : text, mostOfValue);
 }
 
+const differs = (a, b) => (a === undefined || b === undefined ? a !== b : asJSON(a) !== asJSON(b));
+
 // fields shows what a change has done to a value: the fields that differ, each with its old and new value.
 function fields(old, now) {
   const line = (name, was, is) => h('div', {}, name && [h('bdi', { class: 'quiet' }, name), ' '],
@@ -43,7 +45,7 @@ function fields(old, now) {
   const sides = [old, now].filter((value) => value !== undefined);
   if (!sides.every(isRecord)) return line('', old, now);
   const field = (value, name) => (value && Object.hasOwn(value, name) ? value[name] : undefined);
-  const differing = [...new Set(sides.flatMap(Object.keys))].filter((name) => JSON.stringify(field(old, name)) !== JSON.stringify(field(now, name)));
+  const differing = [...new Set(sides.flatMap(Object.keys))].filter((name) => differs(field(old, name), field(now, name)));
   if (differing.length === 0) return sides.length === 2 && h('span', { class: 'quiet' }, 'no field differs');
   return differing.map((name) => line(name, field(old, name), field(now, name)));
 }

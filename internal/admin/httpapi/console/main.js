@@ -123,7 +123,10 @@ let typing = 0; // the timer that waits for the end of a word, so that not every
 function find() {
   clearTimeout(typing);
   typing = 0;
-  const address = `#/groups?${new URLSearchParams({ prefix: search.value })}`;
+  const query = new URLSearchParams(page.name === 'groups' ? page.query : '');
+  query.delete('after');
+  query.set('prefix', search.value);
+  const address = `#/groups?${query}`;
   if (page.name === 'groups') history.replaceState(null, '', address);
   else history.pushState(null, '', address);
   open();

@@ -14,8 +14,9 @@ function read(search) {
   Object.assign(seen, { search, opened: null });
   request('rows', `groups/${segment(seen.name)}/rows?${new URLSearchParams(given)}`, (page) => {
     search.about = page.tables[0];
-    // A UUID may be stored as text or as bytes.
-    if (page.rows.length === 0 && seen.search === search && binaryKey(key) !== key) read({ ...search, key: binaryKey(key) });
+    // What looks like a UUID or base64 may be stored as text or as bytes.
+    const missed = page.rows.length === 0 && trail.length === 0 && seen.search === search;
+    if (missed && binaryKey(key) !== key) read({ ...search, key: binaryKey(key), guessed: true });
     return page;
   });
 }
@@ -26,7 +27,7 @@ export const openTable = (table) => read({ table, form: ++opened, index: '', key
 
 export function searchRows(form) {
   const fields = new FormData(form);
-  read({ ...seen.search, index: fields.get('index') ?? '', key: fields.get('key'), trail: [] });
+  read({ ...seen.search, index: fields.get('index') ?? '', key: fields.get('key'), guessed: false, trail: [] });
 }
 
 export function turnPage(to) {
@@ -49,10 +50,12 @@ export function rowsPanel() {
   const buttons = [turn('reverse', search.reverse ? 'From the first' : 'From the last', true), turn('back', 'Back', search.trail.length > 0), turn('next', 'Next', page.next || page.waiting)];
   return section('Rows', buttons, searchForm(search),
     page.rows ? [
-      page.rows.length > 0 ? grid(page.rows, search) : quiet(search.key ? 'No row has this key.' : 'There are no rows.'),
+      page.rows.length > 0 ? grid(page.rows, search) : quiet(nothing(search)),
       quiet(`Page ${search.trail.length + 1} of ${search.table}, read at ${clock(page.at)} (log index ${number(page.index)}).`),
-    ] : outcome(page));
+    ] : search.guessed && page.error?.includes('is no key of') ? quiet(nothing(search)) : outcome(page));
 }
+
+const nothing = ({ key, trail }) => (trail.length > 0 ? 'There are no more rows.' : key ? 'No row has this key.' : 'There are no rows.');
 
 function searchForm({ form, about }) {
   const label = about?.stream ? 'Number' : 'Key, or its first parts';
