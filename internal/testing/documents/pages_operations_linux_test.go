@@ -94,6 +94,7 @@ var operationPages = part{
 		"is a step of .ci/run": {"go run ./cmd/fleetd demo --for 10m"},
 		"calls a type that the reader has written": {
 			"fleetctl group rows channel/7 posts --after 41", "fleetctl group rows channel/7 events --reverse --limit 10",
+			"fleetctl group rows channel/7 posts --index author --match ann",
 			"fleetctl effect ls channel/7 --action export", "fleetctl effect skip channel/7 export 42",
 			"fleetctl effect cancel channel/7 --action export", "fleetctl effect cancel order/17 --action notify",
 			"fleetctl timer cancel room/42 expire eve", "fleetctl timer cancel room/42 expire --waiting",
