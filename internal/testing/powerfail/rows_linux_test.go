@@ -43,7 +43,8 @@ func TestMissingSyncsOfRowsAreNoticed(t *testing.T) {
 	p := &rowPlant{plant: newPlant(t, "^fast_commit")}
 	for range 20 {
 		if err := p.cycle(true); err != nil {
-			if !strings.Contains(err.Error(), "its rows on disk are missing") {
+			// If the power fails during a flush, the store also has a file that it does not list, and reports the same loss when it opens.
+			if !strings.Contains(err.Error(), "its rows on disk are missing") && !strings.Contains(err.Error(), "lacks rows that its snapshot needs") {
 				t.Fatal(err)
 			}
 			return
