@@ -64,7 +64,8 @@ const (
 	// A lossy link is often silent for a moment. It counts as lossy until the silence has lasted for maxLossyGap.
 	maxLossyGap = 4 * time.Second
 	// A peer that no longer shares a group with this node may still answer, but sends no reports. Its last one counts for reportLasts.
-	reportLasts = 5 * time.Second
+	// What that report says about who hears whom counts only for hearingLasts, which is too short to make a link avoided.
+	reportLasts, hearingLasts = 5 * time.Second, time.Second
 	// steadyAfter is longer than gossip needs to find a node again.
 	steadyAfter = 20 * time.Second
 	// maxRoundTrip leaves out what has waited in a connection during an outage.
@@ -123,6 +124,16 @@ func (t *Table) Receive(from ident.NodeID, boot uint64, b []byte, now int64) {
 	p.last, p.lastAt, p.says = r, now, r.about(t.here)
 }
 
+// expireReport forgets the parts of a peer's last report that are too old.
+func (p *peer) expireReport(now int64) {
+	switch age := time.Duration(now - p.lastAt); {
+	case age > reportLasts:
+		p.last, p.says, p.trips = report{}, 0, roundTrips{}
+	case age > hearingLasts:
+		p.last.reaches, p.says = nil, p.says&^silent
+	}
+}
+
 // isBad reports whether a link fails now, in either direction.
 func (t *Table) isBad(p *peer) bool {
 	return p.silent || p.trips.lossy || p.says&(silent|lossy) != 0
@@ -146,8 +157,8 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 			p = new(peer)
 			t.peers[node] = p
 		}
-		if p.silent = contains(down, node); !p.silent && now-p.lastAt > int64(reportLasts) {
-			p.last, p.says, p.trips = report{}, 0, roundTrips{}
+		if p.silent = contains(down, node); !p.silent {
+			p.expireReport(now)
 		}
 		if !t.isBad(p) {
 			p.badSince = 0

@@ -150,6 +150,29 @@ func TestAnOldReportVouchesForNobody(t *testing.T) {
 	}
 }
 
+// A node stops sending reports when it no longer shares a group with the receiver, but it still answers heartbeats.
+func TestTheLastReportOfAPeerDoesNotMakeALinkAvoided(t *testing.T) {
+	for name, c := range map[string]struct {
+		last, fromThird report // node 2 sends the first once, and node 3 keeps sending the second
+		down            []ident.NodeID
+	}{
+		"it reached a node that is down": {last: report{sent: 1, reaches: []ident.NodeID{3}}, down: []ident.NodeID{3}},
+		"it did not hear this node": {last: report{sent: 1, troubles: []trouble{{1, silent}}},
+			fromThird: report{sent: 1, reaches: []ident.NodeID{2}}},
+	} {
+		n := newNetwork()
+		table := n.tables[1]
+		table.Receive(2, 1, c.last.append(nil), int64(n.now))
+		for end := n.now + 2*reportLasts; n.now < end; n.now += beat {
+			table.Receive(3, 1, c.fromThird.append(nil), int64(n.now))
+			table.Check(int64(n.now), othersOf(1), c.down)
+		}
+		if table.View().AvoidsAny(1) {
+			t.Errorf("%s: %+v", name, table.View().All())
+		}
+	}
+}
+
 func TestTheReturnOfANodeIsNoSecondBreak(t *testing.T) {
 	n := newNetwork()
 	n.run(3*time.Second, without(1, 3))
