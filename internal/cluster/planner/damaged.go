@@ -43,7 +43,7 @@ func (p *Planner) replaceDamaged(d *decision) {
 		}
 		damaged := d.Damaged[id]
 		at := slices.IndexFunc(damaged, func(m catalog.Member) bool { return slices.Contains(g.Target, m) })
-		if at < 0 || !d.hasIntactQuorum(g, damaged) {
+		if at < 0 || 2*len(d.intactNodes(g)) <= len(g.Configured()) {
 			continue // the damaged members have left the group, or it cannot change its members
 		}
 		last := p.rebuilds[id]
@@ -67,23 +67,27 @@ func (p *Planner) replaceDamaged(d *decision) {
 	}
 }
 
-// hasIntactQuorum reports whether most voters of a group are heard and not damaged.
-func (d *decision) hasIntactQuorum(g *catalog.Group, damaged []catalog.Member) bool {
-	intact := 0
+// intactNodes returns the nodes of a group's current members that are heard and not damaged.
+func (d *decision) intactNodes(g *catalog.Group) (nodes []ident.NodeID) {
 	for _, m := range g.Configured() {
-		if d.hears(m.Node) && !slices.Contains(damaged, m) {
-			intact++
+		if d.hears(m.Node) && !slices.Contains(d.Damaged[g.ID], m) {
+			nodes = append(nodes, m.Node)
 		}
 	}
-	return 2*intact > len(g.Configured())
+	return nodes
 }
 
-// without returns a group's target with another node in the place of the given one, or with one member less if no other node can
-// take it.
+// without returns a group's target with another node in the place of the given one. If placement finds none, an intact member that was
+// about to leave stays instead. Otherwise, the target has one member less. It is never empty, because the group has an intact member.
 func (d *decision) without(g *catalog.Group, node ident.NodeID) catalog.Target {
 	t, ok := d.planOne(placementGroup(g, d.Catalog.Usage()), func(id ident.NodeID) bool { return id == node })
 	if !ok || len(t.Members) < len(g.Target) || slices.Contains(t.Members, node) {
 		t = placement.Target{Group: g.ID, Members: slices.DeleteFunc(g.TargetNodes(), func(id ident.NodeID) bool { return id == node })}
+		for _, id := range d.intactNodes(g) {
+			if len(t.Members) < len(g.Target) && !slices.Contains(g.TargetNodes(), id) {
+				t.Members = append(t.Members, id)
+			}
+		}
 		if g.Preferred != node {
 			t.Leader = g.Preferred
 		}

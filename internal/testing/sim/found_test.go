@@ -48,6 +48,8 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Fleets, 909278672},  // the check gave two rooms that began at the same time the same identity
 		{Groups, 838615874},  // the check looked at the links one heartbeat before a link that had broken twice was avoided
 		{Fleets, 838615840},  // the simulator restarted a node with a flipped bit a second time, during the last checks
+		{Groups, 10162024},   // the last report of a former peer counted for so long that a link to a dead node was avoided
+		{Fleets, 10160628},   // the only member of a shrinking group's target was damaged, and the planner proposed an empty target
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute
