@@ -156,6 +156,13 @@ func TestHazard311_SlowStepsRunOnce(t *testing.T) {
 		}
 		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.add.On(b, 1)))
 	})
+	run("a copy comes just after the result", []time.Duration{0, 1500 * time.Millisecond}, func(d distantJars) {
+		r := d.directRequest(d.hold.On(a), d.add.On(b, 0))
+		if got, err := d.nodes[0].SendDirect(patiently(d.t), b, r, 2); got.Status != protocol.StatusDone || err != nil {
+			d.t.Errorf("%+v, %v", got, err)
+		}
+		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.add.On(b, 1)))
+	})
 	run("the first coordinates, and the last is too slow", []time.Duration{0, 8 * time.Second}, func(d distantJars) {
 		r := d.directRequest(d.add.On(a, 1), d.add.On(b, 1), d.hold.On(b))
 		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != protocol.StatusAborted || err != nil {

@@ -37,6 +37,11 @@ var directMutants = []Mutant{
 		Old: "if !key.Command.IsZero() {", New: "if key.Command.IsZero() {",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard311_", Why: "a step must take over two seconds, and to run it again breaks no history",
 	},
+	{
+		Name: "late-copy-of-a-transaction-runs-its-steps", Hazard: 311, File: "internal/replica/engine/parked/transaction.go",
+		Old: "now-d.parkedAt >= int64(slowAfter) {", New: "now-d.parkedAt >= int64(slowAfter) && false {",
+		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard311_", Why: "running a step again breaks no history",
+	},
 	foundByModel("participant-commits-when-the-coordinator-fails", "internal/state/rsm/transaction/direct_requests.go",
 		"v.Name; !outcome.Failed {", "v.Name; !outcome.Failed || encoded != nil {", "Simulator", "transactions,errors"),
 }

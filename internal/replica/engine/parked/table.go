@@ -61,7 +61,7 @@ type Table struct {
 
 	count    uint64
 	open     []*Transaction       // those that are open, or were at the last tick
-	joinable map[Key]*Transaction // those that are not answered, or were not at the last tick
+	joinable map[Key]*Transaction // those that were not over at the last tick
 }
 
 // A Request is what opens a transaction.
@@ -73,7 +73,7 @@ type Request struct {
 	Done func(result []byte, err error)
 }
 
-// Join lets a copy of a request wait for the answer of the first one, and reports whether it does.
+// Join gives a copy of a request the answer of the first one, and reports whether it does.
 func (t *Table) Join(key Key, done func([]byte, error)) bool {
 	first := t.joinable[key]
 	return first != nil && first.join(done)
@@ -104,7 +104,7 @@ func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 				t.Call(d.close)
 			}
 			then(result, err, d.proposed)
-			d.answer(result, err)
+			d.answer(result, err, t.Exec.Monotonic())
 		})
 	}
 	if !t.Courier(&coordinator.Parked{
@@ -113,7 +113,7 @@ func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 		Unreserve: func() { t.Call(d.unreserve) },
 	}) {
 		d.close()
-		d.answer(nil, applier.ErrStopped)
+		d.answer(nil, applier.ErrStopped, t.Now())
 	}
 }
 
@@ -125,7 +125,7 @@ func (t *Table) IsOpen(g *Group, id protocol.ID) bool {
 // Tick ends the waits that have lasted too long. It runs at each tick, so that no transaction needs a timer.
 func (t *Table) Tick() {
 	t.open = slices.DeleteFunc(t.open, func(d *Transaction) bool { return d.group == nil })
-	maps.DeleteFunc(t.joinable, func(_ Key, d *Transaction) bool { return d.answered() })
+	maps.DeleteFunc(t.joinable, func(_ Key, d *Transaction) bool { return d.isOver(t.Now()) })
 	for _, d := range t.open {
 		switch waited := time.Duration(t.Now() - d.queuedAt); {
 		case d.queuedAt == 0:

@@ -12,6 +12,7 @@
 package parked
 
 import (
+	"bytes"
 	"errors"
 	"sync"
 	"time"
@@ -28,6 +29,8 @@ const (
 	ConfirmAfter = 500 * time.Millisecond
 	// lockTimeout is how long an item waits behind one holder of the coordinator's lock, while it keeps its participants locked.
 	lockTimeout = time.Second
+	// A transaction that has taken slowAfter keeps its result for resultLasts. Its caller may be between two attempts when the result comes.
+	slowAfter, resultLasts = time.Second, 5 * time.Second
 	// parkedOverhead is about what a parked proposal costs beside its body, mostly for the stack of a goroutine.
 	parkedOverhead = 4 << 10
 )
@@ -49,9 +52,11 @@ type Transaction struct {
 	parkedAt     int64
 	queuedAt     int64         // 0 until the item has come back from the courier
 	patience     time.Duration // how long the item may wait from then on
+	joinUntil    int64         // 0 until a tick has seen that it keeps a result
 
 	mu      sync.Mutex
 	callers []func([]byte, error) // one for each copy of the request, nil once they are answered
+	result  []byte                // of its committed item, if it was slow
 }
 
 // New returns a transaction that is not open yet. Its prepare continues the span of a traced caller.
@@ -97,28 +102,39 @@ func (d *Transaction) close() {
 	}
 }
 
-func (d *Transaction) answered() bool {
+// isOver reports whether copies of the request can no longer join.
+func (d *Transaction) isOver(now int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.callers == nil
+	if d.result != nil && d.joinUntil == 0 {
+		d.joinUntil = now + int64(resultLasts)
+	}
+	return d.callers == nil && (d.result == nil || now >= d.joinUntil)
 }
 
-// join lets a copy of the request wait for the same answer, and reports whether it does. A caller sends copies while a slow step runs, and each
-// would run the participant's steps again.
+// join gives a copy of the request the same answer, now or later, and reports whether it does. A caller sends copies while a slow step runs,
+// and each would run the participant's steps again.
 func (d *Transaction) join(done func([]byte, error)) bool {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.callers != nil {
+	waits, result := d.callers != nil, d.result
+	if waits {
 		d.callers = append(d.callers, done)
 	}
-	return d.callers != nil
+	d.mu.Unlock()
+	if result != nil {
+		done(bytes.Clone(result), nil)
+	}
+	return waits || result != nil
 }
 
 // answer answers all copies. An error would not tell their caller that the earlier ones were dropped too, so it becomes a protocol.Refusal if they were.
-func (d *Transaction) answer(result []byte, err error) {
+func (d *Transaction) answer(result []byte, err error, now int64) {
 	d.mu.Lock()
 	callers := d.callers
 	d.callers = nil
+	if err == nil && d.proposed && now-d.parkedAt >= int64(slowAfter) {
+		d.result = bytes.Clone(result)
+	}
 	d.mu.Unlock()
 	if errors.Is(err, group.ErrAborted) && !d.proposed {
 		result, err = protocol.Refusal(protocol.StatusAborted, len(callers)), nil
