@@ -125,16 +125,25 @@ func (s scanning) files(node int, pattern string) (names []string, size int64) {
 
 // rot damages the files that have some bytes.
 func (s scanning) rot(node int, pattern, with string) {
+	s.t.Helper()
 	names, _ := s.files(node, pattern)
+	damaged := 0
 	for _, name := range names {
 		if b, _ := os.ReadFile(name); bytes.Contains(b, []byte(with)) {
 			f, err := os.OpenFile(name, os.O_WRONLY, 0)
 			s.must(err)
 			_, err = f.WriteAt([]byte("rotten"), int64(len(b)/8))
 			s.must(errors.Join(err, f.Close()))
+			damaged++
 		}
 	}
+	if damaged == 0 {
+		s.t.Fatalf("none of the files %q contains %q", names, with)
+	}
 }
+
+// flushRows puts all rows into Pebble's files. Until a member's second snapshot, they may be only in the first one and in the log.
+func (s scanning) flushRows() { s.must(s.Node(0).Erase(s.t.Context())) }
 
 func (s scanning) memberOn(node int, name string) (m view.Member) {
 	eventually(s.t, "the node has a member", func() bool {
@@ -151,7 +160,7 @@ func TestRowsOnDiskGiveSpaceBackAndAreErased(t *testing.T) {
 		t.Error("a small table has opened the store")
 	}
 	s.must(errors.Join(s.write("g", 10, 20, "overwritten"), s.write("g", 20, 21, "last"), s.write("g", 21, 150, "deleted"), s.write("removed", 0, 100, "removed")))
-	s.must(s.Node(0).Erase(t.Context())) // it takes all rows into files
+	s.flushRows()
 	s.expect([]string{s.dirs[1] + "/rows"}, "live", "overwritten", "last", "deleted", "removed")
 	s.must(errors.Join(s.write("g", 21, 150, ""), s.Node(0).RemoveConsensusGroup(t.Context(), "removed")))
 	eventually(t, "the space is free", func() bool { _, size := s.files(1, "*.sst"); return size < 5e6 })
@@ -207,6 +216,7 @@ func expectRebuilt(t *testing.T, harm func(scanning)) {
 func TestAScrubFindsDamagedRowsOfOneMember(t *testing.T) {
 	expectRebuilt(t, func(s scanning) {
 		s.must(s.write("other", 0, 100, "other"))
+		s.flushRows()
 		s.rot(1, "*.sst", "MARK<g>")
 		s.must(s.Node(0).Scrub(t.Context(), "n1"))
 		eventually(t, "the scrub finds one", func() bool { p, _ := s.Node(0).ScrubProgress(t.Context(), "n1"); return p.Damaged == 1 && !p.Running })
@@ -215,6 +225,7 @@ func TestAScrubFindsDamagedRowsOfOneMember(t *testing.T) {
 
 func TestALeaderAnswersNothingFromDamagedRows(t *testing.T) {
 	expectRebuilt(t, func(s scanning) {
+		s.flushRows()
 		s.Stop(1)
 		s.Start(1)
 		eventually(t, "n1 leads", func() bool { return s.Node(0).TransferLeader(t.Context(), "g", "n1") == nil })
