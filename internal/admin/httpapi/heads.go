@@ -25,12 +25,28 @@ const (
 
 // heads limits the memory of the heads that no stay counts. Their tokens are unknown or wrong, so there are no shares. At the limit it closes the
 // connection that has held its memory longest: a good request does so only for a moment. A connection is safe while stays count all requests on it.
+//
+// An HTTP/2 connection can hold some memory for all its life, such as the buffers of its decoders. Once it has carried an accepted request, that memory
+// counts in a pool of its own. Connections are closed only from the larger pool, so neither kind of caller can push out the other.
 type heads struct {
 	log *loglimit.Log
 
-	mu      sync.Mutex
+	mu               sync.Mutex
+	accepted, others headPool
+}
+
+type headPool struct {
 	used    int64
 	holders list.List // of *headHolder, the oldest first
+}
+
+func (h *heads) used() int64 { return h.accepted.used + h.others.used }
+
+func (h *heads) pool(accepted bool) *headPool {
+	if accepted {
+		return &h.accepted
+	}
+	return &h.others
 }
 
 type meteredListener struct {
@@ -78,9 +94,10 @@ type meteredConn struct {
 
 // A headHolder is memory that closing a connection frees. It is guarded by heads.mu.
 type headHolder struct {
-	conn  *meteredConn
-	held  int64
-	place *list.Element
+	conn     *meteredConn
+	held     int64
+	place    *list.Element
+	accepted bool // which pool it counts in
 }
 
 // meterOf returns nil for a connection of the program's own server.
@@ -130,7 +147,7 @@ func (c *meteredConn) changed(state http.ConnState) {
 
 // parsed counts a request of HTTP/2, whose head was compressed, and may be one of several.
 func (c *meteredConn) parsed(r *http.Request) {
-	if r.ProtoMajor == 1 {
+	if !isHTTP2(r) {
 		return
 	}
 	size := headBytes(r)
@@ -143,11 +160,21 @@ func (c *meteredConn) parsed(r *http.Request) {
 }
 
 // admitted is called when a stay counts the head.
-func (c *meteredConn) admitted() { c.update(func() { c.enter(headAdmitted) }) }
+func (c *meteredConn) admitted() {
+	c.update(func() {
+		c.enter(headAdmitted)
+		if u := &c.unserved; !u.accepted {
+			held := u.held
+			u.hold(0)
+			u.accepted = true
+			u.hold(held)
+		}
+	})
+}
 
 // refused counts a long head again, since HTTP/1 keeps it while it waits for the rest of the body.
 func (c *meteredConn) refused(r *http.Request) {
-	if size := headBytes(r); r.ProtoMajor == 1 && size > smallBytes {
+	if size := headBytes(r); !isHTTP2(r) && size > smallBytes {
 		c.update(func() {
 			c.enter(headParsed)
 			c.hold(size)
@@ -166,15 +193,15 @@ func (c *meteredConn) update(change func()) {
 	if c.phase != headClosed {
 		change()
 	}
-	for h.used > maxHeadMemory {
-		oldest := h.holders.Front().Value.(*headHolder)
+	for h.used() > maxHeadMemory {
+		oldest := h.pool(h.accepted.used > h.others.used).holders.Front().Value.(*headHolder)
 		oldest.hold(0)
 		oldest.conn.enter(headClosed)
 		surplus = append(surplus, oldest.conn)
 	}
 	h.mu.Unlock()
 	for _, conn := range surplus {
-		h.log.Log(slog.LevelWarn, "heads", "the admin API closes connections, since the heads of unfinished or refused requests hold too much memory", "from", conn.RemoteAddr().String())
+		h.log.Log(slog.LevelWarn, "heads", "the admin API closes connections, since the headers of unfinished or refused requests hold too much memory", "from", conn.RemoteAddr().String())
 		conn.Close()
 	}
 }
@@ -189,7 +216,7 @@ func (c *meteredConn) enter(p headPhase) {
 }
 
 func (o *headHolder) hold(bytes int64) {
-	h := o.conn.heads
+	h := o.conn.heads.pool(o.accepted)
 	switch {
 	case o.held == 0 && bytes > 0:
 		o.place = h.holders.PushBack(o)

@@ -9,7 +9,7 @@ import (
 )
 
 // Go's server holds heads of HTTP/2 that no handler sees: one that is still arriving, those that wait because the handlers of canceled requests still
-// run, and those that it refuses by itself. It does not tell of them. So we follow the frames, and count each head until a handler has one more.
+// run, and those that it refuses by itself. It does not report them, so we follow the frames, and count each header block until a handler starts.
 
 const (
 	// maxStreams is how many requests a connection carries at a time. The pages of one browser share a connection.

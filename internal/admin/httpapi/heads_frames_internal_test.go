@@ -34,8 +34,8 @@ func FuzzHeadFrames(f *testing.F) {
 		if !slices.Equal(whole.unserved.sizes, cut.unserved.sizes) || (wholeErr == nil) != (cutErr == nil) {
 			t.Errorf("at once %v, %v; in pieces %v, %v", whole.unserved.sizes, wholeErr, cut.unserved.sizes, cutErr)
 		}
-		if cut.enter(headClosed); cut.heads.used != 0 {
-			t.Errorf("%d bytes count after the end", cut.heads.used)
+		if cut.enter(headClosed); cut.heads.used() != 0 {
+			t.Errorf("%d bytes count after the end", cut.heads.used())
 		}
 	})
 }

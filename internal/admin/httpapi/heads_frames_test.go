@@ -183,3 +183,26 @@ func TestRefusedStreamsOfHTTP2DoNotCount(t *testing.T) {
 	}
 	r.must(pingOver(all[0]))
 }
+
+func TestStrangersDoNotPushOutAConnectionWithAcceptedRequests(t *testing.T) {
+	r := newFrameRig(t, false)
+	trailers, continued, head := r.dial(), r.dial(), r.head("g", 0)
+	r.send(trailers, frame(headersFrame, endHeaders, 1, head), frame(dataFrame, 0, 1, []byte("1")),
+		frame(headersFrame, endHeaders|endStream, 1, []byte{0, 1, 'x', 1, 'y'}))
+	<-r.node.began
+	r.send(continued, frame(headersFrame, 0, 1, head[:9]), frame(continuationFrame, endHeaders, 1, head[9:]),
+		frame(dataFrame, endStream, 1, []byte("1")))
+	<-r.node.began
+	var strangers []net.Conn
+	for i := range 18 { // about 150 MiB of headers that are too long to be served
+		strangers = append(strangers, r.dial())
+		for stream := uint32(1); stream < 2*32; stream += 2 {
+			r.send(strangers[i], frame(headersFrame, endStream|endHeaders, stream, r.head("g", 2000)))
+		}
+		r.must(pingOver(strangers[i]))
+	}
+	if pingOver(strangers[0]) == nil {
+		t.Error("the oldest stranger is still connected")
+	}
+	r.must(errors.Join(pingOver(trailers), pingOver(continued)))
+}

@@ -23,7 +23,7 @@ func meterStream(w http.ResponseWriter, r *http.Request) *http.Request {
 	conn := meterFor(r)
 	//lint:ignore SA1019 the request's context ends with its handler, and only this tells when the stream has ended
 	notifier, notifies := w.(http.CloseNotifier)
-	if r.ProtoMajor == 1 || conn == nil || !notifies {
+	if !isHTTP2(r) || !notifies {
 		return r
 	}
 	s := &meteredStream{headHolder: headHolder{conn: conn}, size: headBytes(r) + streamBytes}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
 // http2Preface begins a connection of HTTP/2 (RFC 9113, section 3.4).
@@ -35,6 +36,8 @@ func (c *plainConn) Read(p []byte) (int, error) {
 		if err := c.handshake(); err != nil {
 			return 0, err
 		}
+		// Some releases of Go 1.26 wait for the preface without a deadline, and others keep the deadline after it.
+		_ = c.SetReadDeadline(time.Now().Add(headTimeout)) // it fails only if the read does too
 	}
 	n, err := c.Conn.Read(p)
 	rest := c.skipPreface(p[:n])
@@ -56,6 +59,7 @@ func (c *plainConn) skipPreface(b []byte) []byte {
 		c.preface = -1
 	} else if c.preface += n; c.preface == len(http2Preface) {
 		c.frames.Store(newHeadFrames(c.meter))
+		_ = c.SetReadDeadline(time.Time{}) // see Read
 	}
 	return b[n:]
 }
@@ -67,7 +71,7 @@ func (c *plainConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// handshake does what http.Server does with a tls.Conn.
+// handshake completes the TLS handshake, if there is one. Only the tls.Config restricts versions and ciphers, also for HTTP/2.
 func (c *plainConn) handshake() error {
 	secure, ok := c.Conn.(*tls.Conn)
 	if !ok {
@@ -104,4 +108,10 @@ func restoreTLS(r *http.Request) {
 	if c, ok := r.Context().Value(connectionKey{}).(*plainConn); ok {
 		r.TLS = c.tls
 	}
+}
+
+// isHTTP2 reports whether a request is a stream on a plainConn. ProtoMajor does not tell: it is also 2 if HTTP/1 serves a malformed preface.
+func isHTTP2(r *http.Request) bool {
+	c, ok := r.Context().Value(connectionKey{}).(*plainConn)
+	return ok && c.frames.Load() != nil
 }
