@@ -57,3 +57,24 @@ func TestHazard139_AnIntactMemberStaysInPlaceOfADamagedOne(t *testing.T) {
 		}
 	}
 }
+
+func TestHazard139_ADamagedMemberDoesNotReplaceAnother(t *testing.T) {
+	f := newFleet(t, 4, 4, 0)
+	f.apply(&catalog.AddGroup{Name: "g", Type: "t", Replicas: 3, Members: []ident.NodeID{1, 2, 3}})
+	f.settle()
+	f.damaged = make(map[ident.GroupID][]catalog.Member)
+	for _, node := range []ident.NodeID{1, 4} { // the second is the replacement of the first
+		g := f.group("g")
+		m, _ := g.MemberOn(node)
+		f.damaged[g.ID] = append(f.damaged[g.ID], m)
+		f.after(2 * firstRebuildPause)
+		f.do()
+	}
+	if got := f.group("g").TargetNodes(); !slices.Equal(got, []ident.NodeID{2, 3}) {
+		t.Errorf("the target is %v, want only the intact members", got)
+	}
+	f.finish()
+	if got := f.group("g").Target; len(got) != 3 {
+		t.Errorf("the group ends with %v", got)
+	}
+}

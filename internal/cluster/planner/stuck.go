@@ -107,8 +107,8 @@ func (d *decision) shrinkOtherwise(g *catalog.Group) bool {
 		return known && node.State == state
 	}
 	t := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: g.TargetNodes(), Preferred: g.Preferred, Cause: g.Cause}
-	spare := slices.DeleteFunc(g.ConfiguredNodes(), func(id ident.NodeID) bool {
-		return slices.Contains(t.Members, id) || !d.hears(id) || !is(id, placement.Active)
+	spare := slices.DeleteFunc(d.intactNodes(g), func(id ident.NodeID) bool {
+		return slices.Contains(t.Members, id) || !is(id, placement.Active)
 	})
 	changed := false
 	for i, id := range t.Members {
