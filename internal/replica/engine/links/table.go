@@ -64,7 +64,7 @@ const (
 	// A lossy link is often silent for a moment. It counts as lossy until the silence has lasted for maxLossyGap.
 	maxLossyGap = 4 * time.Second
 	// A peer that no longer shares a group with this node may still answer, but sends no reports. Its last one counts for reportLasts.
-	// What that report says about who hears whom counts only for hearingLasts, which is too short to make a link avoided.
+	// What that report says about who hears whom counts only for hearingLasts, which must be far below avoidAfter.
 	reportLasts, hearingLasts = 5 * time.Second, time.Second
 	// steadyAfter is longer than gossip needs to find a node again.
 	steadyAfter = 20 * time.Second
@@ -178,7 +178,8 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 		if p.silent && len(relays[node]) == 0 && now-p.badSince > int64(waryAfter) {
 			p.wary = 0 // the peer is down. If another node hears it first when it returns, that is no second break
 		}
-		p.pass(elapsed, bad && len(relays[node]) > 0)
+		justHeard := func(relay ident.NodeID) bool { return now-t.peers[relay].lastAt < int64(maxDoubt) }
+		p.pass(elapsed, bad && slices.ContainsFunc(relays[node], justHeard))
 		v.links[i] = Link{Node: node, Boot: p.boot, RoundTrip: p.trips.median(), Silent: p.silent, Unheard: !p.silent && p.says&silent != 0,
 			Lossy: now-p.mutualAt < int64(maxLossyGap) && (p.trips.lossy || p.says&lossy != 0), Avoided: p.avoided}
 		if bad {

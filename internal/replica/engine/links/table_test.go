@@ -155,12 +155,17 @@ func TestTheLastReportOfAPeerDoesNotMakeALinkAvoided(t *testing.T) {
 	for name, c := range map[string]struct {
 		last, fromThird report // node 2 sends the first once, and node 3 keeps sending the second
 		down            []ident.NodeID
+		earlierBreak    time.Duration
 	}{
+		"it reached a node that died soon after a break": {last: report{sent: 1, reaches: []ident.NodeID{3}}, down: []ident.NodeID{3},
+			earlierBreak: 3 * time.Second},
 		"it reached a node that is down": {last: report{sent: 1, reaches: []ident.NodeID{3}}, down: []ident.NodeID{3}},
 		"it did not hear this node": {last: report{sent: 1, troubles: []trouble{{1, silent}}},
 			fromThird: report{sent: 1, reaches: []ident.NodeID{2}}},
 	} {
 		n := newNetwork()
+		n.run(c.earlierBreak, without(1, 3))
+		n.run(5*time.Second, whole)
 		table := n.tables[1]
 		table.Receive(2, 1, c.last.append(nil), int64(n.now))
 		for end := n.now + 2*reportLasts; n.now < end; n.now += beat {
