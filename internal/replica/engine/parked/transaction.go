@@ -31,6 +31,8 @@ const (
 	lockTimeout = time.Second
 	// A transaction that has taken slowAfter keeps its result for resultLasts. Its caller may be between two attempts when the result comes.
 	slowAfter, resultLasts = time.Second, 5 * time.Second
+	// maxKeptResult keeps the memory of those results in proportion to that of the open transactions, which has a limit.
+	maxKeptResult = 4 * parkedOverhead
 	// parkedOverhead is about what a parked proposal costs beside its body, mostly for the stack of a goroutine.
 	parkedOverhead = 4 << 10
 )
@@ -52,7 +54,7 @@ type Transaction struct {
 	parkedAt     int64
 	queuedAt     int64         // 0 until the item has come back from the courier
 	patience     time.Duration // how long the item may wait from then on
-	joinUntil    int64         // 0 until a tick has seen that it keeps a result
+	joinUntil    int64         // when the kept result expires; set at the next tick
 
 	mu      sync.Mutex
 	callers []func([]byte, error) // one for each copy of the request, nil once they are answered
@@ -132,7 +134,7 @@ func (d *Transaction) answer(result []byte, err error, now int64) {
 	d.mu.Lock()
 	callers := d.callers
 	d.callers = nil
-	if err == nil && d.proposed && now-d.parkedAt >= int64(slowAfter) {
+	if err == nil && len(result) <= maxKeptResult && now-d.parkedAt >= int64(slowAfter) {
 		d.result = bytes.Clone(result)
 	}
 	d.mu.Unlock()
