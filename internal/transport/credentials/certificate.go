@@ -2,9 +2,9 @@ package credentials
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -133,6 +133,9 @@ func (c *Certificate) refresh(must bool) {
 			err = fmt.Errorf("%s is valid from %s to %s only: check the clocks of this machine and of its authority", c.files.Cert, l.valid.From, l.valid.Until)
 		}
 		if err == nil {
+			err = cmp.Or(c.checkWhole(c.files.Cert, c.used.cert, next.cert), c.checkWhole(c.files.CA, c.used.ca, next.ca))
+		}
+		if err == nil {
 			if c.current.Swap(l) != nil {
 				c.log.Info("the certificate was read again", "file", c.files.Cert, "valid_until", l.valid.Until)
 			}
@@ -173,9 +176,6 @@ func (c contents) load(f Files) (*loaded, error) {
 		l.public = &Public{Chain: pair.Certificate}
 		return l, nil
 	}
-	if endsInsideBlock(c.ca) { // a node that trusted only the first part of a bundle would refuse some of its peers
-		return nil, fmt.Errorf("%s ends in the middle of a certificate: copy the whole file again", f.CA)
-	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(c.ca) {
 		return nil, fmt.Errorf("there is no PEM certificate in %s", f.CA)
@@ -183,15 +183,4 @@ func (c contents) load(f Files) (*loaded, error) {
 	l.config.RootCAs, l.config.ClientCAs, l.config.ClientAuth = pool, pool, tls.RequireAndVerifyClientCert
 	l.valid, l.public = ValidityOf(&pair, pool), publicOf(&pair, c.ca, pool)
 	return l, nil
-}
-
-// endsInsideBlock reports whether a PEM block begins after the last complete one.
-func endsInsideBlock(text []byte) bool {
-	for {
-		block, rest := pem.Decode(text)
-		if block == nil {
-			return bytes.Contains(text, []byte("-----BEGIN"))
-		}
-		text = rest
-	}
 }
