@@ -1,12 +1,10 @@
 package fleet_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -116,19 +114,10 @@ type blogRig struct {
 	*testing.T
 	*fleettest.Fleet
 
-	mu  sync.Mutex
-	log bytes.Buffer
-}
-
-func (r *blogRig) Write(b []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.log.Write(b)
+	log syncBuffer
 }
 
 func (r *blogRig) logged() (lines []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	for line := range strings.Lines(r.log.String()) {
 		if strings.Contains(line, "edited data") {
 			lines = append(lines, line)
@@ -143,7 +132,7 @@ func startBlogs(t *testing.T, builds ...[]group.Type) *blogRig {
 	r := &blogRig{T: t}
 	var configs []fleet.Config
 	for _, types := range builds {
-		configs = append(configs, fleet.Config{Types: types, Admin: "127.0.0.1:0", AdminToken: blogTokens, Logger: slog.New(slog.NewTextHandler(r, nil))})
+		configs = append(configs, fleet.Config{Types: types, Admin: "127.0.0.1:0", AdminToken: blogTokens, Logger: slog.New(slog.NewTextHandler(&r.log, nil))})
 	}
 	r.Fleet = fleettest.StartWith(t, configs...)
 	return r

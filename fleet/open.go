@@ -34,6 +34,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
+var _ wire.Pruner = (*serve.Server)(nil) // the transport looks for this interface only at run time
+
 // open starts a node with the given parts, or with those of this machine if parts is nil.
 func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {

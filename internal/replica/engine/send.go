@@ -54,7 +54,7 @@ func fromLeader(b []byte) bool {
 }
 
 // Obsolete reports whether a message that this node has queued is an append of an earlier term than its member has now. The next
-// leader sends those entries itself. Any goroutine may call it.
+// leader sends those entries itself. A member that leads again drops nothing. Any goroutine may call it.
 func (h *Host) Obsolete(b []byte) bool {
 	if len(b) <= messageHeader || consensus.MessageKind(b[messageHeader]) != consensus.MsgAppend {
 		return false
