@@ -195,6 +195,8 @@ func (m *model) addCurrent(g *group) {
 			unfit = append(unfit, n)
 		case n.State == Dead && n.Forgotten:
 			g.because(Repair)
+		case n.State == Dead && !slices.Contains(g.voters(), id): // the move would wait forever for it to catch up
+			g.because(Repair)
 		case n.State == Dead:
 			g.dead = append(g.dead, n)
 		default:

@@ -78,20 +78,20 @@ func (d *decision) intactNodes(g *catalog.Group) (nodes []ident.NodeID) {
 }
 
 // without returns a group's target with another node in the place of the given one. If placement finds none, an intact member that was
-// about to leave stays instead. Otherwise, the target has one member less. It is never empty, because the group has an intact member.
+// about to leave stays instead. Otherwise, the target gets smaller. It is never empty, because the group has an intact member.
 func (d *decision) without(g *catalog.Group, node ident.NodeID) catalog.Target {
 	t, ok := d.planOne(placementGroup(g, d.Catalog.Usage()), func(id ident.NodeID) bool {
 		m, _ := g.MemberOn(id) // a node that returns to the target gets its old member back
 		return id == node || slices.Contains(d.Damaged[g.ID], m) && !slices.Contains(g.Target, m)
 	})
 	if !ok || len(t.Members) < len(g.Target) || slices.Contains(t.Members, node) {
-		t = placement.Target{Group: g.ID, Members: slices.DeleteFunc(g.TargetNodes(), func(id ident.NodeID) bool { return id == node })}
+		t = placement.Target{Group: g.ID, Members: slices.DeleteFunc(g.TargetNodes(), func(id ident.NodeID) bool { return id == node || d.unknown(id) })}
 		for _, id := range d.intactNodes(g) {
 			if len(t.Members) < len(g.Target) && !slices.Contains(g.TargetNodes(), id) {
 				t.Members = append(t.Members, id)
 			}
 		}
-		if g.Preferred != node {
+		if slices.Contains(t.Members, g.Preferred) {
 			t.Leader = g.Preferred
 		}
 	}

@@ -226,6 +226,12 @@ func (d *decision) lost(id ident.NodeID) bool {
 	return !known || node.State == placement.Dead
 }
 
+// unknown reports whether a node has been dropped from the catalog. An old target can still name it, but a new one must not.
+func (d *decision) unknown(id ident.NodeID) bool {
+	_, known := d.node(id)
+	return !known
+}
+
 // forgot reports whether an operator forgot a node of a group, and so asked to replace it.
 func (d *decision) forgot(g *catalog.Group) bool {
 	return slices.ContainsFunc(g.Target, func(m catalog.Member) bool {

@@ -102,6 +102,9 @@ func (d *decision) shrinkOtherwise(g *catalog.Group) bool {
 	if g.Cause.Kind != placement.Resize || g.Back || len(g.Target) >= len(g.Configured()) || d.pause != nil || d.lacksQuorum(g) {
 		return false
 	}
+	if slices.ContainsFunc(g.TargetNodes(), d.unknown) {
+		return false // a repair gives it a new target
+	}
 	is := func(id ident.NodeID, state placement.State) bool {
 		node, known := d.node(id)
 		return known && node.State == state

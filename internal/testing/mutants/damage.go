@@ -38,6 +38,12 @@ var damageMutants = []Mutant{
 		CaughtBy: "./internal/cluster/planner -run ^TestHazard139_",
 	},
 	{
+		Name: "target-names-a-dropped-node", Hazard: 139, File: "internal/cluster/planner/damaged.go", Level: ByTest,
+		Old: "return id == node || d.unknown(id)", New: "return id == node",
+		Why:      "one member must be damaged while the node of another is dropped, and no node may be free",
+		CaughtBy: "./internal/cluster/planner -run ^TestHazard139_",
+	},
+	{
 		Name: "follower-goes-on-without-what-it-acknowledged", Hazard: 139, File: "internal/replica/engine/loop.go", Level: ByTest,
 		Old: "} else if durable.LacksAcknowledged(m.core, msg) {", New: "} else if false && durable.LacksAcknowledged(m.core, msg) {",
 		Why:      "the simulator sets back only what the node itself notices when it starts",

@@ -50,6 +50,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Fleets, 838615840},  // the simulator restarted a node with a flipped bit a second time, during the last checks
 		{Groups, 10162024},   // the last report of a former peer counted for so long that a link to a dead node was avoided
 		{Fleets, 10160628},   // the only member of a shrinking group's target was damaged, and the planner proposed an empty target
+		{Fleets, 746331494},  // the target without a damaged member still named a node that the catalog had dropped
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute
