@@ -129,7 +129,11 @@ func (f *functionRun) run(ctx context.Context) (end conclusion, err error) {
 	}()
 	body := func(tx group.Caller) (conclusion, error) { return f.body(ctx, tx) }
 	if n := f.call.first(); f.call.Key != "" {
-		return group.AtomicallyWithKey(ctx, f, f.r.app.ops[n.kind()].keyIn(n.String(), f.call.Key), body)
+		key := f.r.app.ops[n.kind()].keyIn(n.String(), f.call.Key)
+		if request := f.call.Function.For; request != nil {
+			key = key.For(*request...)
+		}
+		return group.AtomicallyWithKey(ctx, f, key, body)
 	}
 	return group.Atomically(ctx, f, body)
 }
@@ -186,6 +190,8 @@ func (f *functionRun) count(outcome Outcome) {
 		f.r.trace(now, "a function has run %d times %q", f.runs, slices.Sorted(maps.Keys(f.reached)))
 		f.reach("end with "+class(string(outcome)), true)
 		f.reach("get a stored value", ok && f.runs == 0)
+		f.reach("get the stored value of their request", ok && f.runs == 0 && f.call.Function.For != nil)
+		f.reach("lose their key while they run", outcome == keyReused && f.runs > 0 && f.call.Function.For != nil)
 		f.reach("commit after a fault", ok && m.shaken)
 		f.reach("commit with an old build", ok && m.upgraded < Nodes)
 		f.reach("commit during a backup", ok && m.saved != nil)

@@ -11,9 +11,10 @@ import (
 
 // A Function makes a Call one of group.Atomically. It goes through the call's parts, and decides from the answers so far which of them it makes.
 type Function struct {
-	KeyIn  Name    // stores the call's key, if it has one
-	Fails  Failure // ownError or panics, after the last part
-	If     Branch  // it fails
+	KeyIn  Name      // stores the call's key, if it has one
+	For    *[]string // the request to which the key belongs, or nil for a key without StoredKey.For
+	Fails  Failure   // ownError or panics, after the last part
+	If     Branch    // it fails
 	Breaks []Break
 }
 
@@ -45,11 +46,19 @@ func (b Break) String() string {
 }
 
 func (f *Function) String() string {
-	all := []string{when(f.Fails != "", "then %s", words(" ", string(f.Fails), string(f.If)))}
+	all := []string{f.request(), when(f.Fails != "", "then %s", words(" ", string(f.Fails), string(f.If)))}
 	for _, b := range f.Breaks {
 		all = append(all, b.String())
 	}
 	return words(" ", all...)
+}
+
+// request describes For. Different requests have different texts.
+func (f *Function) request() string {
+	if f.For == nil {
+		return ""
+	}
+	return fmt.Sprintf("for %q", *f.For)
 }
 
 // withIntruders returns the call, and those of its breaks.
@@ -93,6 +102,29 @@ func (g *generator) addFunctions(seed uint64, allowed Features) {
 		}
 		if g.chance(30) {
 			g.add(&Step{Do: call, Calls: []*Call{c.next()}})
+		}
+	}
+	if seed%11 >= 3 { // this also leaves out the pinned seeds
+		g.addRequests(rand.New(rand.NewPCG(seed, 0x666f72)))
+	}
+}
+
+// addRequests binds the keys of functions to requests that are easy to confuse. About half of the functions that repeat
+// a key also repeat its request.
+func (g *generator) addRequests(r *rand.Rand) {
+	requests := []*[]string{nil, nil, {}, {""}, {"ab", "c"}, {"a", "bc"}, {"c", "ab"}, {"ab", "d"}}
+	last := make(map[string]*[]string)
+	for _, s := range g.Steps {
+		for _, outer := range s.Calls {
+			for _, c := range outer.withIntruders() {
+				if c.Function == nil || c.Key == "" {
+					continue
+				}
+				if _, used := last[c.Key]; !used || r.IntN(5) < 3 {
+					last[c.Key] = pick(r, requests...)
+				}
+				c.Function.For = last[c.Key]
+			}
 		}
 	}
 }

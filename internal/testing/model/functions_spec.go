@@ -44,12 +44,12 @@ func (p Part) expects(failure Outcome) bool {
 	return failure == noGroup || p.Script != nil && failure == outcomes[p.Script.Fails] && failure != overloaded
 }
 
-// function carries out a call of group.Atomically. Its key stores only a value, and answers any function.
+// function carries out a call of group.Atomically. Its key stores only a value, and answers any function with the same request.
 func (m *model) function(w *world, c *Call, at time.Duration) Outcome {
 	if m.release5 {
 		return unfit
 	}
-	n, caller := c.first(), "a function with key "+c.Key
+	n, caller := c.first(), words(" ", "a function with key", c.Key, c.Function.request())
 	if k := w.groups[n].find(c.Key); k != nil && k.call == caller {
 		return k.answer
 	} else if k != nil {

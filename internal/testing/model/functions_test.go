@@ -21,7 +21,7 @@ func TestTheModelReachesFunctions(t *testing.T) {
 	}{
 		{model.Grouptest.WithTables(), "functions,keys,errors,ending,added", []string{
 			"end with ok", "end with error of the function", "end with panic of the function", "end with key reused", "get a stored value",
-			"commit beside an absent object", "hold",
+			"commit beside an absent object", "hold", "get the stored value of their request", "lose their key while they run",
 		}},
 		{sim.Model(nil).WithTables(), "functions,keys,faults,edits", append(holds, "commit after a fault", "meet a full disk")},
 		{sim.Model(nil), "functions,builds,restores", []string{"commit with an old build", "commit during a backup", "commit after a restore"}},

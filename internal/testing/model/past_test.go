@@ -1,6 +1,7 @@
 package model_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
@@ -59,6 +60,24 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		if reached[what] == 0 {
 			t.Errorf("no case has %s", what)
 		}
+	}
+}
+
+func TestTheModelReachesRefuseAsOf(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	missing := []string{"rollbacks of RefuseAsOf", "queries that another node's RefuseAsOf refuses"}
+	for _, what := range []string{
+		"queries", "untyped queries", "lists of changes", "scans of ended objects", "rewinds of ended objects", "a restore",
+	} {
+		missing = append(missing, what+" with RefuseAsOf")
+	}
+	for s := uint64(0); len(missing) > 0; s++ {
+		f := past.New(sim.Past(nil), past.Restrictions).Try(s)
+		if f.Violation != nil || s == 40 {
+			t.Fatalf("no case has %q: %v", missing, f)
+		}
+		missing = slices.DeleteFunc(missing, func(what string) bool { return f.Counts[what] > 0 })
 	}
 }
 

@@ -42,6 +42,7 @@ func reduceCall(s *driver.Shrinker, c *Call) {
 	if f := c.Function; f != nil {
 		driver.Cut(s, &f.Breaks, nil)
 		driver.Unset(s, &f.Fails)
+		driver.Unset(s, &f.For)
 		for _, intruder := range c.withIntruders()[1:] {
 			reduceCall(s, intruder)
 		}

@@ -2,9 +2,14 @@ package mutants
 
 import "fmt"
 
+// inThePast returns the arguments of "go test" with which the model searches its cases of history, with only one theme.
+func inThePast(theme string) string {
+	return fmt.Sprintf("./internal/testing/model -run ^TestHazard340_History$ -theme %s -seeds 60", theme)
+}
+
 // foundInThePast returns a bug that the model's cases of history find, with only one theme.
 func foundInThePast(name string, hazard int, file, old, new, theme string) Mutant {
-	search := fmt.Sprintf("./internal/testing/model -run ^TestHazard340_History$ -theme %s -seeds 60", theme)
+	search := inThePast(theme)
 	return Mutant{Name: "history-" + name, Hazard: hazard, File: file, Old: old, New: new, Level: ByModel, Scope: search, CaughtBy: search}
 }
 
@@ -72,10 +77,15 @@ var historyMutants = []Mutant{
 		Why:      "the model hardly ever reads between a vote and its decision",
 		CaughtBy: "./internal/state/rsm -run ^TestHazard341_ALockedParticipant",
 	},
+	foundInThePast("absent-object-ignores-refuse-as-of", 341, "internal/routing/router/past.go",
+		"r.Calls.CheckAsOf(o.Type)", `r.Calls.CheckAsOf("")`, "restrictions"),
+	foundInThePast("refuse-as-of-stops-operators", 341, "internal/state/rsm/timeline/as_of.go",
+		"err = r.InWindow(max(s.Time, r.Floor)).Covers(at)",
+		"err = cmp.Or(typedef.CheckAsOf(s.Build.Definition()), r.InWindow(max(s.Time, r.Floor)).Covers(at))", "restrictions"),
 	{
-		Name: "history-replica-ignores-refuse-as-of", Hazard: 341, File: "internal/state/rsm/timeline/as_of.go", Level: ByTest,
+		Name: "history-replica-ignores-refuse-as-of", Hazard: 341, File: "internal/state/rsm/timeline/as_of.go", Level: ByModel,
 		Old: "if err := typedef.CheckAsOf(s.Build.Definition()); err != nil {", New: "if err := typedef.CheckAsOf(nil); err != nil {",
-		Why:      "the types of the model do not have RefuseAsOf",
+		Scope:    inThePast("restrictions"),
 		CaughtBy: "./fleet -run ^TestATypeCanRefuseQueriesOfThePast$",
 	},
 	foundInThePast("message-carries-no-time", 341, "internal/state/rsm/timeline/label.go",

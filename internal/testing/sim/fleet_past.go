@@ -42,7 +42,7 @@ func (s *remembering) Start(jobs ...pastmodel.Job) (wait func()) {
 	for _, job := range jobs {
 		all = append(all, func(ctx context.Context, api *fleet.Node) {
 			if i := slices.IndexFunc(s.machines, func(m *machine) bool { return m.api == api }); i >= 0 {
-				job(ctx, pastmodel.Node{Node: api, Scanner: s.machines[i].scanner, Undoer: s.machines[i].undoer})
+				job(ctx, pastmodel.Node{Node: api, Number: i, Scanner: s.machines[i].scanner, Undoer: s.machines[i].undoer})
 			}
 		})
 	}

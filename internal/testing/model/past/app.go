@@ -113,6 +113,9 @@ func newProgram(s settings, b build) *program {
 	if !b.Forgets {
 		d.KeepHistory(s.Keep).MaxHistoryBytes(s.MaxBytes)
 	}
+	if b.RefusesAsOf {
+		d.RefuseAsOf()
+	}
 	switch b.Asks {
 	case aSecond:
 		d.KeepHistory(time.Second)

@@ -8,6 +8,8 @@ type build struct {
 	Asks    less // only one node at a time has such a build
 	Forms   form
 	Side    side
+
+	RefusesAsOf bool
 }
 
 // less says how a build asks for less history than the others.

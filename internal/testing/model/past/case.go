@@ -12,6 +12,7 @@
 //	bursts.go     many transactions of the same objects at once, and the upgrade from release 5
 //	functions.go  calls that are transaction functions
 //	read.go       queries and scans, and the errors that they may have
+//	restrict.go   builds with RefuseAsOf, whose past only operators may read
 //	rewind.go     rewinds, and what runs beside them
 //	birth.go      objects that are just being created, and builds that ask for less history
 //	allowance.go  what the model accepts without checking it
@@ -61,6 +62,8 @@ const (
 	noSpace verb = "fill disks"
 	restore verb = "restore"
 	drop    verb = "drop history"
+
+	restrict verb = "add or remove RefuseAsOf"
 
 	age       verb = "age"   // until the next change begins a segment
 	churn     verb = "churn" // many updates of one row
@@ -149,6 +152,8 @@ const (
 	Canaries  Theme = "canaries"
 	Rollbacks Theme = "rollbacks"
 
+	Restrictions Theme = "restrictions"
+
 	Backups  Theme = "backups"
 	Catalogs Theme = "catalogs"
 	Outages  Theme = "outages"
@@ -170,6 +175,8 @@ var favored = map[Theme][]verb{
 	Bursts: {clock, clock, fault, rewind}, Uniques: {constrain, rewind, rewind}, Losses: {recovery, loseFleet, rewind},
 	Functions: {write, rewind, rewind, clock, fault, end},
 	Canaries:  {canary, canary, canary, conclude, upgrade, rewind, rewind, rewind, rewind}, Rollbacks: {rollBack, rollBack, canary, canary, conclude, rewind, rewind, rewind},
+
+	Restrictions: {end, end, rewind, rewind, deploy, restore, loseFleet},
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -233,7 +240,7 @@ func generate(seed uint64, only Theme) *Case {
 	if s.RemoveAfter == 0 && !s.Canaries { // the model would not know which objects have expired, or which builds a backup needs
 		steps = withExtras(r, withDisasters(r, steps, only), only)
 	}
-	return (&Case{s, steps}).withBursts(seed, only).withFunctions(seed, only)
+	return (&Case{s, steps}).withBursts(seed, only).withFunctions(seed, only).withRestrictions(seed, only)
 }
 
 // acrossBuilds returns the themes of a case with canaries, or nil. A fifth of the cases have them, and only with themes that deploy and restore nothing.

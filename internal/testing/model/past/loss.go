@@ -62,6 +62,7 @@ func (r *runner) replace(what string, then map[*object]contents, do func()) {
 		o.excused = max(o.excused, r.now())
 	}
 	r.Counts[what]++
+	r.countRestricted(what)
 	r.Wait(time.Second)
 	r.operate(r.reads(r.anyTime())...)
 }

@@ -37,11 +37,13 @@ func (r *runner) oldTime() int64 {
 // query records an answer. at is 0 for the present.
 func (r *runner) query(ctx context.Context, n Node, o *object, at int64, how, index string) (*reading, error) {
 	g, opts := &reading{at: at, real: span{from: r.now()}, how: how, erased: o.erased}, slices.Clip(readOptions[how])
-	if at != 0 {
-		opts = append(opts, group.AsOf(time.Unix(0, at)))
-	}
 	var err error
-	if g.picture, err = r.programs[0].look.Call(ctx, n.Node, o.name, index, opts...); err != nil {
+	if at == 0 {
+		g.picture, err = r.programs[0].look.Call(ctx, n.Node, o.name, index, opts...)
+	} else {
+		g.picture, err = r.lookBack(ctx, n, o, index, append(opts, group.AsOf(time.Unix(0, at)))...)
+	}
+	if err != nil {
 		return nil, err
 	}
 	g.real.to, o.readings = r.now(), append(o.readings, g)
@@ -77,6 +79,9 @@ func (r *runner) asOf(o *object, at int64) (g *reading) {
 	r.insist("query of "+o.name+" as of "+r.clock(at), func(ctx context.Context, n Node) (err error) {
 		began := r.now()
 		g, err = r.query(ctx, n, o, at, "leader", "")
+		if errors.Is(err, errRestricted) {
+			g, err = r.scanOne(ctx, n, o, at)
+		}
 		if r.settings.Canaries && (errors.Is(err, group.ErrNoHistory) || isMismatch(err)) {
 			r.refused(err, span{began, r.now()}, at, o)
 			g, err = r.query(ctx, n, o, at, "leader", plain)
@@ -125,7 +130,9 @@ func (r *runner) reads(at int64) (jobs []Job) {
 // refused checks the error of a call that needs the past of some objects.
 func (r *runner) refused(err error, call span, at int64, of ...*object) {
 	switch {
-	case err == nil:
+	case err == nil, errors.Is(err, errRestricted):
+	case blamesRestriction(err):
+		r.failOn(of[0], "RefuseAsOf refuses too much", "as of %s: %v", r.clock(at), err)
 	case errors.Is(err, group.ErrNoHistory):
 		if r.Counts["refusals"]++; !r.mayLack(err.Error(), call, at, of) {
 			r.failOn(of[0], "history is missing without a reason", "as of %s: %v", r.clock(at), err)
@@ -171,9 +178,12 @@ func (r *runner) relation(source string) relation.Table {
 	return all[slices.IndexFunc(all, func(t relation.Table) bool { return t.Source == source })]
 }
 
-// scan records the states and rows of all objects.
-func (r *runner) scan(ctx context.Context, n Node, at int64) error {
+// scan records the states and rows of the named objects, or of all if there are no names.
+func (r *runner) scan(ctx context.Context, n Node, at int64, names ...string) error {
 	q := relation.Scan{Parts: []relation.Part{{Table: r.relation("")}, {Table: r.relation("rows")}}, AsOf: time.Unix(0, at)}
+	for i := range q.Parts {
+		q.Parts[i].Objects.Names = names
+	}
 	states, rows, began := make(map[string]state), make(map[string][]row), r.now()
 	running := r.programs[0].build
 	err := n.Scanner.Scan(ctx, q, func(b relation.Batch) (err error) {
@@ -193,12 +203,15 @@ func (r *runner) scan(ctx context.Context, n Node, at int64) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range r.objects {
+	scanned := slices.DeleteFunc(slices.Clone(r.objects), func(o *object) bool {
+		return len(names) > 0 && !slices.Contains(names, o.name)
+	})
+	for _, o := range scanned {
 		shown := picture{state: states[o.name], Rows: digest(rows[o.name])}
 		o.readings = append(o.readings, &reading{picture: shown, at: at, real: span{began, r.now()}, how: "a scan", scanned: true, erased: o.erased})
 	}
 	r.Counts["scans"]++
-	r.countSegments("scans", at, r.objects...)
+	r.countSegments("scans", at, scanned...)
 	return nil
 }
 
@@ -206,7 +219,8 @@ func (r *runner) scan(ctx context.Context, n Node, at int64) error {
 func (r *runner) read(o *object) {
 	var changes []int64
 	r.operate(func(ctx context.Context, n Node) {
-		h, _ := n.Undoer.History(ctx, o.name, view.HistoryFilter{Table: view.StateTable, Limit: 12}, func(string) error { return nil }) // it may have none
+		h, err := n.Undoer.History(ctx, o.name, view.HistoryFilter{Table: view.StateTable, Limit: 12}, func(string) error { return nil })
+		r.checkListed(o, h, err)
 		for _, c := range h.Changes {
 			changes = append(changes, c.Time.UnixNano())
 		}

@@ -191,6 +191,7 @@ func (r *runner) mustRefuse(o *object, at int64) {
 		switch {
 		case err == nil:
 			r.failOn(o, "a recovered object answers for the lost one", "%s", r.describe(g))
+		case errors.Is(err, errRestricted):
 		case !errors.Is(err, group.ErrNoHistory):
 			return err
 		case !strings.Contains(err.Error(), o.name):

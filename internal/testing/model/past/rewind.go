@@ -310,6 +310,9 @@ func (r *runner) isRewound(o *object, then contents) bool {
 func (r *runner) countRewound(w *rewinding, o *object, then contents, canceled bool) {
 	r.countSegments("rewinds", w.To.UnixNano(), o)
 	r.countAcrossBuilds(w, o, then)
+	if o.last().life == ended && !then.blank() {
+		r.countRestricted("rewinds of ended objects")
+	}
 	if max(len(then.rows), len(o.last().rows)) > 1000 {
 		r.Counts["rewinds of many rows"]++
 	}

@@ -18,6 +18,7 @@ import (
 // A Node is one of the fleet.
 type Node struct {
 	*fleet.Node
+	Number  int // from 0, as in the methods of Fleet
 	Scanner *scan.Scanner
 	Undoer  *undo.Undoer
 }
@@ -201,6 +202,8 @@ func (r *runner) do(v verb) {
 		r.wait()
 	case deploy:
 		r.deploy()
+	case restrict:
+		r.restrict(o)
 	case canary:
 		r.canary()
 	case conclude:
