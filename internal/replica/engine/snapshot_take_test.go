@@ -80,3 +80,25 @@ func TestLongSnapshotsHoldUpNoOtherGroup(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestTheSizeIncludesTheLogUntilItsSnapshotIsDurable(t *testing.T) {
+	began, goOn := make(chan struct{}, 100), make(chan struct{})
+	c := newCluster(t, 1, group.RawType("slow", func() group.Machine { return &slow{t: t, began: began, goOn: goOn} }))
+	release := sync.OnceFunc(func() { close(goOn) })
+	t.Cleanup(release)
+	config := quick
+	config.SnapshotLeast, config.SnapshotMost = 4096, 4096
+	c.add(g1, "slow", config, 1)
+	c.command(g1, Proposal{Body: number(1)})
+	c.host(1).Calls.Propose(g1, Proposal{Body: make([]byte, 4096)}, func([]byte, error) {}) // it fails, but fills the log
+	<-began
+	status := func() Status { return must[Status](t)(c.host(1).Directory.Status(t.Context(), g1)) }
+	if size := status().Load.Bytes; size < 4096 {
+		t.Errorf("the group has %d bytes while its snapshot is written", size)
+	}
+	release()
+	c.eventually("the snapshot has replaced the log", func() bool {
+		s := status()
+		return s.SnapshotSize > durable.LongSnapshot && s.Load.Bytes < s.SnapshotSize+4096
+	})
+}

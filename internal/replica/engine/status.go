@@ -383,7 +383,7 @@ func (h *Reports) LoadsOf(groups []ident.GroupID) (led []traffic.GroupLoad) {
 
 func (m *member) measured(now int64) traffic.Load {
 	a := &m.applier
-	l := traffic.Load{Bytes: m.applier.Snapshots.StoredBytes() + a.Snapshots.LogBytes(), Timers: a.TimerCount()}
+	l := traffic.Load{Bytes: a.Snapshots.TotalBytes(), Timers: a.TimerCount()}
 	l.Commands, l.Queries = m.traffic.Rates(now)
 	return l
 }

@@ -55,7 +55,7 @@ func (a *Applier) TellRestored() {
 
 // tellCommand calls OnCommand on the leader.
 func (ld *Leadership) tellCommand(index uint64, run *protocol.Run) {
-	if h := ld.a.hooks; h != nil && h.OnCommand != nil && ld.leading {
+	if h := ld.a.hooks; h != nil && h.OnCommand != nil && ld.a.leading {
 		meta, command, result, err := ld.a.state.Meta(index), bytes.Clone(run.Command), bytes.Clone(run.Result), run.Err
 		ld.a.callHook("OnCommand", func() { h.OnCommand(ld.a.spec.Name, meta, command, result, err) })
 	}
@@ -64,7 +64,7 @@ func (ld *Leadership) tellCommand(index uint64, run *protocol.Run) {
 // tellMembership calls OnMemberAdded and OnMemberRemoved on the leader.
 func (ld *Leadership) tellMembership(old, now *consensus.Configuration) {
 	h := ld.a.hooks
-	if h == nil || !ld.leading {
+	if h == nil || !ld.a.leading {
 		return
 	}
 	tell := func(name string, hook func(string, ident.NodeID), members, without *consensus.Configuration) {

@@ -99,7 +99,7 @@ func (ld *Leadership) resumeKeyChecks() {
 		ld.a.node.Troubles.Set(ld.a.spec, trouble.KeyChanged, "")
 	}
 	s := &ld.a.state
-	if !ld.leading || s.Build.Schema() == nil {
+	if !ld.a.leading || s.Build.Schema() == nil {
 		return
 	}
 	if s.Object.Rows().Total().Rows >= rememberedRows {
@@ -124,7 +124,7 @@ func (ld *Leadership) followKeyChecks() {
 
 func (w *Worker) checkKeys() {
 	a := (*Applier)(w)
-	if a.Leadership.checksKeys.Store(false); !a.Leadership.leading {
+	if a.Leadership.checksKeys.Store(false); !a.leading {
 		return
 	}
 	if a.state.CheckKeys(); a.state.Object.RowsErr() == nil { // a failed read looks like a missing index entry

@@ -13,7 +13,6 @@ import (
 // Leadership runs what only a leader does: effects, the hooks of leaders, and the checks of keys.
 type Leadership struct {
 	a            *Applier
-	leading      bool          // as the hooks were told
 	leads        atomic.Uint64 // see Leading
 	whileLeading atomic.Pointer[leadingRun]
 	effects      effects.Table
@@ -43,7 +42,7 @@ func (ld *Leadership) Lead(term uint64) {
 	}
 	name, h := ld.a.spec.Name, ld.a.hooks
 	ld.a.enqueue(task{do: func(*Worker) {
-		ld.leading = term != 0
+		ld.a.leading = term != 0
 		ld.resumeKeyChecks()
 		ld.effects.Lead((*actor)(ld), term)
 		if h != nil && was != 0 && h.OnDeposed != nil {
@@ -122,14 +121,14 @@ func (ld *Leadership) Leading() uint64 { return ld.leads.Load() }
 
 // tellErrands runs on the apply worker, after entries or the beginning of a leadership. The machine's lock is free then.
 func (ld *Leadership) tellErrands() {
-	if ld.leading && ld.a.Ledger().Errands && ld.a.node.OnErrands != nil {
+	if ld.a.leading && ld.a.Ledger().Errands && ld.a.node.OnErrands != nil {
 		ld.a.node.OnErrands(ld.a.spec.Group, ld.a.spec.Name, ld.a.spec.Type, ld.a.Ledger().Urgent)
 	}
 }
 
 // tellUsed runs on the apply worker, or while machineMu is held.
 func (ld *Leadership) tellUsed() {
-	if ld.leading && (ld.a.state.Build.Schema() != nil || ld.a.state.Object.KeepsHistory()) {
+	if ld.a.leading && (ld.a.state.Build.Schema() != nil || ld.a.state.Object.KeepsHistory()) {
 		ld.followKeyChecks()
 		ld.a.events.Used(&ld.a.state)
 	}

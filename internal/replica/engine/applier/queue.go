@@ -177,7 +177,7 @@ func (a *Applier) applyChunks(tasks []task) {
 	for from, n := 0, 0; from < len(tasks); from += n {
 		n = chunkLength(tasks[from:])
 		chunk := tasks[from : from+n]
-		index, leading := a.state.Index, a.Leadership.leading
+		index, leading := a.state.Index, a.leading
 		if err := a.applyTasks(chunk); err != nil {
 			a.drop(tasks[from:]) // other members may apply them
 			a.Stop()
@@ -185,7 +185,7 @@ func (a *Applier) applyChunks(tasks []task) {
 			return
 		}
 		a.Queries.watched.Load().Applied()
-		if a.state.Index != index || a.Leadership.leading != leading {
+		if a.state.Index != index || a.leading != leading {
 			a.Leadership.tellErrands()
 		}
 		a.events.Applied(a.state.Index)

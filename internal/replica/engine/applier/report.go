@@ -25,7 +25,7 @@ func (n *Node) LogPanic(typeName, name string, err error) {
 
 // timerFailed logs and counts a timer whose command has failed. Only the leader does.
 func (ld *Leadership) timerFailed(operation string, err error) {
-	if ld.leading {
+	if ld.a.leading {
 		ld.a.node.Troubles.TimerFailed()
 		ld.a.node.Limited.Log(slog.LevelWarn, "timer "+ld.a.spec.Type+" "+operation, "the command of a timer failed", "group", ld.a.spec.Name, "operation", operation, "error", err)
 	}
@@ -33,7 +33,7 @@ func (ld *Leadership) timerFailed(operation string, err error) {
 
 // noteUnheard logs the error of a message that nobody else learns of. Only the leader does.
 func (ld *Leadership) noteUnheard(run *protocol.Run) {
-	if run.Unheard && run.Err != nil && ld.leading {
+	if run.Unheard && run.Err != nil && ld.a.leading {
 		operation := typedef.Operation(run.Command)
 		ld.a.node.Limited.Log(slog.LevelWarn, "message "+ld.a.spec.Type+" "+operation, "the command of a message failed; send it with group.Ask to hear of that", "group", ld.a.spec.Name, "operation", operation, "error", run.Err)
 	}

@@ -77,6 +77,7 @@ func (a *Applier) restore(small *durable.SmallSnapshot) (err error) {
 		a.Snapshots.savedAt.Store(s.Index)
 		a.reportUnknownFields()
 		a.Snapshots.snapshotSize.Store(s.Size)
+		a.Snapshots.keptBytes.Store(0)
 		a.Leadership.effects.Replace(a.state.Effects.Clone())
 	}
 	a.removeAfter.Store(int64(a.state.Build.RemoveAfter()))

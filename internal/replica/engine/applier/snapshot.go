@@ -28,6 +28,7 @@ type Snapshots struct {
 	lastRun         uint64        // index of the last entry in which a command of a state machine ran
 	savedAt         atomic.Uint64 // index of the newest snapshot that this member has taken or restored
 	logBytes        atomic.Int64  // log applied since the last snapshot
+	keptBytes       atomic.Int64  // log that logBytes no longer counts, and that no durable snapshot has replaced yet
 	snapshotAt      int64         // monotonic time at which the last snapshot began
 	snapshotSize    atomic.Int64  // of the last one
 	snapshotAgain   atomic.Int64  // monotonic time before which no snapshot is taken, because the last one failed
@@ -104,7 +105,7 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 	head, write, inPlace, changes, err := sn.captureStored()
 	if err != nil {
 		sn.snapshotting.Store(false)
-		sn.logBytes.Store(0) // otherwise the next attempt would follow at the next entry
+		sn.resetLogBytes() // otherwise the next attempt would follow at the next entry
 		sn.snapshotFailed("a snapshot could not be captured", err)
 		sn.a.events.Encoded(err)
 		done(err)
@@ -112,7 +113,7 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 	}
 	meta := consensus.SnapshotMeta{Index: sn.a.state.Index, Term: sn.a.term, Config: sn.a.membership.Clone(), ConfigIndex: sn.a.memberIndex}
 	mark, offer := sn.a.events.Resting(meta.Index)
-	logBytes := sn.logBytes.Swap(0)
+	logBytes := sn.resetLogBytes()
 	save := func() durable.Written {
 		return sn.writeSnapshot(inPlace, func(w *snapshotWriter) error {
 			if len(head) > snaphead.MaxHeadBytes {
@@ -150,6 +151,12 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 	return true
 }
 
+// resetLogBytes begins to count the log toward the next snapshot, and returns the old count. It runs on the apply worker.
+func (sn *Snapshots) resetLogBytes() int64 {
+	sn.keptBytes.Add(sn.logBytes.Load())
+	return sn.logBytes.Swap(0)
+}
+
 // snapshotEnded is called when a snapshot is durable, or has failed.
 func (sn *Snapshots) snapshotEnded(s durable.Written, meta consensus.SnapshotMeta, err error, done func(error)) {
 	if err != nil && s.Err == nil {
@@ -157,6 +164,8 @@ func (sn *Snapshots) snapshotEnded(s durable.Written, meta consensus.SnapshotMet
 	}
 	if err == nil {
 		sn.savedAt.Store(meta.Index)
+		sn.snapshotSize.Store(s.Size)
+		sn.keptBytes.Store(0) // before the next snapshot can add to it
 	}
 	if s.ChangesRows() {
 		sn.snapshotRefused.Store(true) // so that the freed memory is counted
@@ -169,7 +178,6 @@ func (sn *Snapshots) snapshotEnded(s durable.Written, meta consensus.SnapshotMet
 		sn.snapshotFailed("a snapshot could not be saved; the log is kept", err)
 		sn.retryRows()
 	default:
-		sn.snapshotSize.Store(s.Size)
 		sn.a.events.Saved(meta)
 	}
 }
@@ -274,6 +282,12 @@ func (sn *Snapshots) SnapshotSize() int64 { return sn.snapshotSize.Load() }
 
 // LogBytes returns how much log was applied since then.
 func (sn *Snapshots) LogBytes() int64 { return sn.logBytes.Load() }
+
+// TotalBytes returns StoredBytes plus the log since the last durable snapshot. It reads the counters in the order in
+// which bytes move through them, so that a concurrent snapshot hides none.
+func (sn *Snapshots) TotalBytes() int64 {
+	return sn.logBytes.Load() + sn.keptBytes.Load() + sn.StoredBytes()
+}
 
 // StateBytes returns about how much memory the state needs, 0 if only the program knows.
 func (sn *Snapshots) StateBytes() int64 { return sn.measure.bytes.Load() }
