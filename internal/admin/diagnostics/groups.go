@@ -223,7 +223,7 @@ func addMatching(out []*catalog.Group, g *catalog.Group, about api.About, on ide
 	if about.Names && about.Type == "" && g.Type == globalindex.ShardType { // programs go through these names as their own
 		return out
 	}
-	if _, member := catalog.MemberOn(g.Configured(), on); (about.Type == "" || g.Type == about.Type) && (on == 0 || member) && !g.Lingers() {
+	if f := (loadFilter{Type: about.Type, On: on}); f.selects(g) {
 		return append(out, g)
 	}
 	return out

@@ -23,7 +23,11 @@ type loadFilter struct {
 
 func (f *loadFilter) matches(c *catalog.Machine, id ident.GroupID) bool {
 	g, ok := c.GroupByID(id)
-	if !ok || g.Lingers() || !strings.HasPrefix(g.Name, f.Prefix) || f.Type != "" && g.Type != f.Type {
+	return ok && f.selects(g)
+}
+
+func (f *loadFilter) selects(g *catalog.Group) bool {
+	if g.Lingers() || !strings.HasPrefix(g.Name, f.Prefix) || f.Type != "" && g.Type != f.Type {
 		return false
 	}
 	_, member := catalog.MemberOn(g.Configured(), f.On)
