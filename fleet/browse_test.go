@@ -56,6 +56,48 @@ func TestRowsAreFoundByKeyAndByIndex(t *testing.T) {
 	})
 }
 
+func TestHistoryTakesKeysAndNamesFieldsLikeRowsOnRequest(t *testing.T) {
+	t.Parallel()
+	type seat struct {
+		Hall   string `json:"hall"`
+		Number int    `json:"-"`
+	}
+	type ticket struct {
+		Seat seat `json:"place"`
+	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		shows := group.DefineObject("show", func() *int { return new(int) }).OnDemand(group.OnDemand{}).KeepHistory(time.Hour)
+		tickets := group.Table(shows, "tickets", func(t ticket) seat { return t.Seat })
+		sell := group.CommandWithMeta(shows, "sell", func(m group.Meta, _ *int, s seat) (group.None, error) {
+			return group.None{}, tickets.In(m).Put(ticket{s})
+		})
+		node := fleettest.Start(t, 3, shows).Node(0)
+		for _, s := range []seat{{"a", 1}, {"a", 12}, {"ab", 1}} {
+			if _, err := sell.Call(t.Context(), node, "gala", s); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const first, second = `{"Seat":{"Hall":"a","Number":1}}`, `{"Seat":{"Hall":"a","Number":12}}`
+		for f, want := range map[view.HistoryFilter]string{
+			{Key: "a"}:                       "",
+			{Key: `"a", 1`}:                  first,
+			{Key: "a", KeyPrefix: true}:      second + first,
+			{Key: "a,1", KeyPrefix: true}:    first,
+			{Key: "a,x", KeyPrefix: true}:    "",
+			{Key: `"a", 1`, JSONNames: true}: `{"place":{"hall":"a","Number":1}}`,
+		} {
+			h, err := node.Undoer().History(t.Context(), "gala", f, func(string) error { return nil })
+			var got []byte
+			for _, c := range h.Changes {
+				got = append(got, c.New...)
+			}
+			if err != nil || string(got) != want {
+				t.Errorf("%+v finds %s, %v; want %s", f, got, err, want)
+			}
+		}
+	})
+}
+
 func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
@@ -65,7 +107,7 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 		for name, bytes := range map[string]int{"eu/a": 20_000, "eu/b": 90_000, "eu/c": 50_000, "us/a": 200_000} {
 			r.joins(name, clubMember{Email: strings.Repeat("x", bytes)}, nil)
 		}
-		time.Sleep(time.Second) // while a snapshot is being written, the size lacks the log that it replaces
+		slack := int64(2000) // at first, a snapshot may replace the log between two reads
 		expect := func(about api.About, want string) {
 			t.Helper()
 			all, err := node.ListGroupsAbout(r.ctx, about)
@@ -74,7 +116,7 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 			for _, g := range all {
 				status, err := node.GroupStatus(r.ctx, g.Name)
 				r.must(err)
-				if got = append(got, g.Name); g.Load == nil || g.Load.Bytes != status.Load.Bytes {
+				if got = append(got, g.Name); g.Load == nil || max(g.Load.Bytes-status.Load.Bytes, status.Load.Bytes-g.Load.Bytes) > slack {
 					t.Errorf("%s is listed with %+v, and has %+v", g.Name, g.Load, status.Load)
 				}
 			}
@@ -88,6 +130,7 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 			expect(api.About{By: "size", Prefix: "eu/", Limit: 2}, "[eu/b eu/c]")
 			expect(api.About{By: "size", Type: "other", Limit: 2}, "[]")
 			time.Sleep(3 * time.Minute)
+			slack = 0
 		}
 		r.joins("eu/a", clubMember{ID: 1}, nil)
 		time.Sleep(time.Second)

@@ -23,6 +23,11 @@ type HistoryFilter struct {
 	Until     time.Time // leaves out later ones
 	Before    string    // the Next of an earlier page
 	Limit     int       // at most 1,000. A page can have some more, since it splits only very large commands
+	// KeyPrefix lets Key also select rows as RowFilter.Key does: strings need no quotes, and later parts may be left out.
+	KeyPrefix bool `msgpack:",omitempty"`
+	// JSONNames names the fields in Change.Old and Change.New by their json tags, as Row.Value does.
+	// A leader that runs release 5 ignores it.
+	JSONNames bool `msgpack:",omitempty"`
 }
 
 // The Table of a Change that is not that of a row.

@@ -31,8 +31,6 @@ func (rd *Reader) Rows(ctx context.Context, name string, f view.RowFilter, allow
 		return fail(fmt.Errorf("%w: the limit is negative", group.ErrInvalidArgument))
 	case f.Table == "" && f != view.RowFilter{}:
 		return fail(fmt.Errorf("%w: a key, an index, a direction or a limit needs a table", group.ErrInvalidArgument))
-	case f.Index != "" && f.After != "" && !strings.HasPrefix(f.After, "hex:"): // a row's key does not say where the row is in an index
-		return fail(fmt.Errorf("%w: with an index, a page can only begin at the cursor that the previous page has given", group.ErrInvalidArgument))
 	}
 	ctx, cancel := rd.Router.WithTimeout(ctx)
 	defer cancel()

@@ -9,7 +9,8 @@ import (
 
 // History returns a page of the changes of an object.
 func (c *Client) History(ctx context.Context, name string, f view.HistoryFilter) (view.History, error) {
-	q := queryOf("table", f.Table, "key", f.Key, "operation", f.Operation, "since", timeText(f.Since), "until", timeText(f.Until), "before", f.Before, "limit", ifSet(f.Limit))
+	q := queryOf("table", f.Table, "key", f.Key, "operation", f.Operation, "since", timeText(f.Since), "until", timeText(f.Until), "before", f.Before, "limit", ifSet(f.Limit),
+		"key_prefix", ifSet(f.KeyPrefix), "json_names", ifSet(f.JSONNames))
 	return fetch[view.History](ctx, c, request{route: routeChanges, thing: name, query: q})
 }
 

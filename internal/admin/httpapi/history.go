@@ -80,9 +80,10 @@ func (s *Server) addHistories(add func(route string, e endpoint) *path, states *
 }
 
 func (s *Server) changes(u Undoer, r *http.Request) (any, error) {
-	q, who := readQuery(r, "table", "key", "operation", "since", "until", "before", "limit"), callerOf(r)
+	q, who := readQuery(r, "table", "key", "operation", "since", "until", "before", "limit", "key_prefix", "json_names"), callerOf(r)
 	f := view.HistoryFilter{Table: q.text("table"), Key: q.text("key"), Operation: q.text("operation"), Since: q.time("since"), Before: q.text("before")}
 	f.Until, f.Limit = q.time("until"), int(min(q.number("limit"), math.MaxInt32))
+	f.KeyPrefix, f.JSONNames = q.flag("key_prefix"), q.flag("json_names")
 	name, err := thingOf(r)
 	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ var descriptions = []description{
 	asks(api.Messages, "the messages between groups that cannot be delivered"),
 	{routeTimers, []string{"operation", "after", "limit"}, "up to 1000 timers of a group, by operation and key; after is next of the previous answer", nil, reflect.TypeFor[view.Timers]()},
 
-	{routeChanges, []string{"table", "key", "operation", "since", "until", "before", "limit"}, "a page of the changes of an object, the newest first; needs the role state or all", nil, reflect.TypeFor[view.History]()},
+	{routeChanges, []string{"table", "key", "operation", "since", "until", "before", "limit", "key_prefix", "json_names"}, "a page of the changes of an object, the newest first; needs the role state or all", nil, reflect.TypeFor[view.History]()},
 	{routePolicies, nil, "how much history the objects of each type keep", nil, reflect.TypeFor[[]view.HistoryPolicy]()},
 	{routePlanRewind, nil, "what a rewind would do; changes nothing, and needs the role state or all", reflect.TypeFor[view.RewindOptions](), reflect.TypeFor[view.RewindPlan]()},
 	{routeLastRewind, nil, "the rewind that is running, or else the last one; needs the role state or all", nil, reflect.TypeFor[view.Rewind]()},
@@ -135,6 +135,9 @@ var parameters = map[string]string{
 
 	"as_of": "an RFC 3339 time: the query runs on the object as it was then", "since": "an RFC 3339 time: leaves out earlier changes",
 	"index": "name of a global index, or of an index of the table", "key": "of a row or timer, as a change shows it; in a global index, JSON or plain text", "before": "next of the previous answer", "until": "an RFC 3339 time: leaves out later changes",
+
+	"key_prefix": "true also reads key as a search of rows does: strings need no quotes, and later parts may be left out",
+	"json_names": "true names the fields of values by their json tags, as in rows",
 
 	"drop_lingering": "true first removes the selected groups that have ended and linger",
 

@@ -54,6 +54,12 @@ type Plan struct {
 	Keys *globalindex.Shifts `json:",omitempty"`
 }
 
+// A changesPage answers a question that has a filter.
+type changesPage struct {
+	view.History
+	KeyPrefix bool `json:",omitempty"` // the leader has understood HistoryFilter.KeyPrefix, which release 5 ignores
+}
+
 // History returns a page of the changes of an object.
 func (s *Scanner) History(ctx context.Context, name, typeName string, f view.HistoryFilter) (h view.History, err error) {
 	if _, err := parsePosition(f.Before); err != nil || f.Limit < 0 || f.Limit > mostChanges {
@@ -63,16 +69,20 @@ func (s *Scanner) History(ctx context.Context, name, typeName string, f view.His
 		return h, fmt.Errorf("%w: type %q has no table %.100q: give one of %s", group.ErrInvalidArgument, typeName, f.Table, strings.Join(known, ", "))
 	}
 	q := relation.Scan{Parts: []relation.Part{statesOf(typeName, relation.Objects{Names: []string{name}})}}
+	var page changesPage
 	err = s.scan(ctx, q, &question{Filter: &f}, func(b relation.Batch) error {
 		if b.Rows == 0 {
 			return nil
 		}
-		return json.Unmarshal(b.Cells, &h)
+		return json.Unmarshal(b.Cells, &page)
 	})
-	if err == nil && h.Group == "" {
+	if err == nil && page.Group == "" {
 		err = fmt.Errorf("object %q has never been used, or is gone: %w", name, group.ErrNoHistory)
 	}
-	return h, err
+	if err == nil && f.Key != "" && f.KeyPrefix && !page.KeyPrefix && f.Before == "" && len(page.Changes) == 0 {
+		err = fmt.Errorf("%w: no change has exactly this key, and the leader runs release 5, which needs the exact text: finish the upgrade", group.ErrInvalidArgument)
+	}
+	return page.History, err
 }
 
 // tablesOf returns what the Table of a change can be.
@@ -110,11 +120,12 @@ func statesOf(typeName string, objects relation.Objects) relation.Part {
 
 // answer adds the answer to the cursor's question.
 func (c *cursor) answer(ctx context.Context, h *timeline.History, g *target, p piece) (err error) {
-	a := answering{cursor: c, ctx: ctx, History: h, values: projection.NewValues(c.Types[g.Type])}
+	f := c.question.Filter
+	a := answering{cursor: c, ctx: ctx, History: h, values: projection.NewValues(c.Types[g.Type], f != nil && f.JSONNames)}
 	var answer any
-	if c.question.Filter != nil {
-		page := &view.History{Group: g.Name, Type: g.Type}
-		answer, err = page, a.list(page, c.question.Filter)
+	if f != nil {
+		page := &changesPage{view.History{Group: g.Name, Type: g.Type}, f.KeyPrefix}
+		answer, err = page, a.list(&page.History, f)
 	} else {
 		plan := &Plan{ObjectRewind: view.ObjectRewind{Type: g.Type}}
 		a.tallies = a.newTallies(g)
@@ -174,8 +185,11 @@ func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
 	if r := a.InWindow(a.cursor.Router.Clock.Now().UnixNano()); a.Since != 0 || r.Since > a.Owner.Created {
 		page.Since, page.Cause = time.Unix(0, r.Since).UTC(), r.Cause.String()
 	}
-	keep := func(space, key string) bool {
-		return (f.Table == "" || f.Table == tableOf(space)) && (f.Key == "" || key == f.Key || key == strconv.Quote(f.Key))
+	keep := func(c timeline.Changed) bool {
+		if f.Table != "" && f.Table != tableOf(c.Space) {
+			return false
+		}
+		return f.Key == "" || c.Key == f.Key || c.Key == strconv.Quote(f.Key) || f.KeyPrefix && c.KeyBegins(f.Key)
 	}
 	var from int64
 	if !f.Since.IsZero() {

@@ -159,6 +159,9 @@ func NewProjector(columns []relation.Column, c *Codec, t reflect.Type) *Projecto
 // MarkTimes makes the projector write times inside JSON with relation.TimeMark.
 func (p *Projector) MarkTimes() { p.nested.marks = true }
 
+// UseJSONNames makes the projector name the fields inside JSON as ToJSON does.
+func (p *Projector) UseJSONNames() { p.nested.tags = true }
+
 // Append appends the cells for an encoded value. A field that the value lacks is zero. drifted says that the type has other fields than the
 // bytes, so that the cells may differ from what the program sees. For that, decode the value, and call Append with the result of AppendWhole.
 func (p *Projector) Append(dst, b []byte) (cells []byte, drifted bool, err error) {

@@ -71,6 +71,7 @@ type jsonWriter struct {
 	exact   bool
 	drifted bool // a struct has other fields than its type
 	marks   bool // see Projector.MarkTimes
+	tags    bool // see Projector.UseJSONNames
 }
 
 func (w *jsonWriter) write(h hint) {
@@ -215,7 +216,7 @@ func (w *jsonWriter) fieldName(of hint) hint {
 		return hint{}
 	}
 	f := of.goType.Field(of.fields[i].index)
-	if w.exact {
+	if w.exact && !w.tags {
 		w.plain(stored)
 	} else {
 		w.plain(jsonName(f))

@@ -99,6 +99,9 @@ func (info *Info) selected(q Search, shape string) (rows.Range, error) {
 	if q.After == "" {
 		return r, nil
 	}
+	if q.Index != "" && !strings.HasPrefix(q.After, hexKey) { // a row's key does not say where the row is in an index
+		return r, fmt.Errorf("%w: with an index, a page can only begin at the cursor that the previous page has given", ErrInvalid)
+	}
 	key, err := parse(q.After)
 	return r.Rest(key), err
 }
@@ -122,6 +125,12 @@ func keyText(shape string, key []byte) string {
 		return hexKey + hex.EncodeToString(key)
 	}
 	return text
+}
+
+// KeyBegins reports whether a Search whose Key is text would select a stored key.
+func KeyBegins(shape string, key []byte, text string) bool {
+	prefix, ok := parseKey(shape, text)
+	return ok && bytes.HasPrefix(key, prefix)
 }
 
 // parseKey also takes only the first parts of a key, and strings without quotes.

@@ -9,13 +9,14 @@ import (
 
 // Values shows whole rows and states of one type as JSON. It is not safe for concurrent use.
 type Values struct {
-	program group.Type
-	readers map[string]*Reader // by table; nil if the program lacks it
+	program   group.Type
+	jsonNames bool
+	readers   map[string]*Reader // by table; nil if the program lacks it
 }
 
-// NewValues returns those of a type.
-func NewValues(program group.Type) *Values {
-	return &Values{program: program, readers: make(map[string]*Reader)}
+// NewValues returns those of a type. With jsonNames, json tags replace the stored names of fields.
+func NewValues(program group.Type, jsonNames bool) *Values {
+	return &Values{program: program, jsonNames: jsonNames, readers: make(map[string]*Reader)}
 }
 
 // JSON returns a stored row of a table, or a state for "". What the program cannot read is shown as it is stored, or else as bytes.
@@ -24,6 +25,9 @@ func (v *Values) JSON(table string, stored []byte) json.RawMessage {
 	r, known := v.readers[table]
 	if !known {
 		r, _ = NewReader(described, v.program)
+		if r != nil && v.jsonNames {
+			r.whole.UseJSONNames()
+		}
 		v.readers[table] = r
 	}
 	text, ok := r.wholeValue(table == "", stored)

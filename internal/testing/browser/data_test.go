@@ -109,7 +109,7 @@ func TestBrowsingData(t *testing.T) {
 
 	click("[data-changes]")
 	shows("[aria-label=History] [data-label=Change]", "update|insert")
-	shows("[aria-label=History] tr:first-child [data-label=Fields] div", `Paid false → true|Note "" → "paid by phone"`)
+	shows("[aria-label=History] tr:first-child [data-label=Fields] div", `paid false → true|note "" → "paid by phone"`)
 	p.picture("console-history", 1240, 900, "dark")
 	p.picture("console-rows-phone", 390, 780, "light")
 	p.run(`import('/console/keys.js').then((keys) => { window.keys = keys }); import('/console/cells.js').then((cells) => { window.cells = cells })`)

@@ -78,7 +78,7 @@ func (g *replicaSet) listChanges() {
 	left := 8
 	for c := range h.Changes(h.Rows, at, history.After(math.MaxInt64-1)) {
 		g.logf("  change %v %v", c.Position, c.Label)
-		g.logDifferences(h.Differences(c, func(_, key string) bool { return key != "1" }))
+		g.logDifferences(h.Differences(c, func(c timeline.Changed) bool { return c.Key != "1" }))
 		if left--; left == 0 {
 			break
 		}

@@ -2,7 +2,7 @@
 
 import { asJSON, isRecord, shortened } from './cells.js';
 import { h } from './dom.js';
-import { readableKey } from './keys.js';
+import { binaryKey, readableKey } from './keys.js';
 import { command, quiet, segment, table } from './parts.js';
 import { outcome, pageRows, request, section, seen } from './reads.js';
 import { bytes, operand } from './words.js';
@@ -11,11 +11,20 @@ const mostOfValue = 2000; // characters
 
 // readHistory shows the newest changes that match a form. Without a form, it adds the next older page.
 export function readHistory(form) {
-  const shown = form ? null : seen.changes;
-  if (form) seen.filter = [...new FormData(form)].filter(([, value]) => value !== '');
-  const query = new URLSearchParams([...seen.filter, ['limit', pageRows], ...(shown ? [['before', shown.next]] : [])]);
-  seen.older = shown;
-  request('changes', `groups/${segment(seen.name)}/history?${query}`, (page) => ({ ...page, changes: [...(shown?.changes ?? []), ...page.changes] }));
+  if (form) read(Object.fromEntries(new FormData(form)), null);
+  else read(seen.filter, seen.changes);
+}
+
+// read adds a page to the changes that are shown, if there are any.
+function read(filter, shown) {
+  const given = Object.entries({ ...filter, key_prefix: true, json_names: true, limit: pageRows, before: shown?.next }).filter(([, value]) => value);
+  Object.assign(seen, { filter, older: shown });
+  request('changes', `groups/${segment(seen.name)}/history?${new URLSearchParams(given)}`, (page) => {
+    // What looks like a UUID or base64 may be stored as text or as bytes.
+    const missed = page.changes.length === 0 && !shown && seen.filter === filter;
+    if (missed && binaryKey(filter.key) !== filter.key) read({ ...filter, key: binaryKey(filter.key) }, null);
+    return { ...page, changes: [...(shown?.changes ?? []), ...page.changes] };
+  });
 }
 
 // readHistoryOfRow shows the changes of one row, and scrolls to them.
@@ -58,11 +67,11 @@ export function historyPanel(g) {
     cells: [h('time', { datetime: c.time }, c.time), c.operation ?? '', c.token ?? '', c.table, h('code', {}, shortened(readableKey(c.key ?? ''))), c.kind, fields(c.old, c.new)],
   });
   return section('History', command(`fleetctl history ${g.name === 'keep' ? '-- keep' : operand(g.name)}`),
-    h('form', { id: 'history' }, filter('table', 'Table'), filter('key', 'Key'), filter('operation', 'Operation'), h('button', { type: 'submit', 'data-key': 'show' }, 'Show')),
+    h('form', { id: 'history' }, filter('table', 'Table'), filter('key', 'Key, or its first parts'), filter('operation', 'Operation'), h('button', { type: 'submit', 'data-key': 'show' }, 'Show')),
     !seen.changes && quiet('The changes of this object, if its type keeps history.'),
     page && [
       quiet(page.since ? `The history begins at ${page.since}, because ${page.cause}.` : 'The history is as old as the object.', ` It has ${bytes(page.bytes)}.`),
-      page.changes.length > 0 ? table(['Time', 'Operation', 'Token', 'Table', 'Key', 'Change', 'Fields'], page.changes.map(row), true) : quiet('No change matches.', seen.filter.some(([name]) => name === 'key') && ' A key must be complete, with its text in quotes. The History button of a row fills it in.'),
+      page.changes.length > 0 ? table(['Time', 'Operation', 'Token', 'Table', 'Key', 'Change', 'Fields'], page.changes.map(row), true) : quiet('No change matches.', seen.filter.key && ' Separate the parts of a key with commas, and put text in double quotes if it contains a comma.'),
     ],
     !seen.changes?.changes && outcome(seen.changes),
     seen.changes?.next && h('button', { type: 'button', id: 'read-older' }, 'Older changes'));

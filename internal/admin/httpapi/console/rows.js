@@ -9,8 +9,9 @@ import { clock, count, number } from './words.js';
 
 // read shows a page. The trail of a search has the cursor of that page, after those of the pages before.
 function read(search) {
-  const { table, index, key, reverse, trail } = search;
-  const given = Object.entries({ table, index, key, reverse, limit: pageRows, after: trail.at(-1) }).filter(([, value]) => value);
+  const { table, index, key, from, reverse, trail } = search;
+  const after = trail.at(-1) ?? (from && cursorBefore(BigInt(from), reverse));
+  const given = Object.entries({ table, index, key, reverse, limit: pageRows, after }).filter(([, value]) => value);
   Object.assign(seen, { search, opened: null });
   request('rows', `groups/${segment(seen.name)}/rows?${new URLSearchParams(given)}`, (page) => {
     search.about = page.tables[0];
@@ -21,13 +22,17 @@ function read(search) {
   });
 }
 
+// cursorBefore returns the cursor of the page of a stream that begins with item n.
+const cursorBefore = (n, reverse) => (reverse ? String(n + 1n) : n > 0n && String(n - 1n));
+
 let opened = 0; // each click on a table gets an empty form
 
 export const openTable = (table) => read({ table, form: ++opened, index: '', key: '', reverse: false, trail: [] });
 
 export function searchRows(form) {
   const fields = new FormData(form);
-  read({ ...seen.search, index: fields.get('index') ?? '', key: fields.get('key'), guessed: false, trail: [] });
+  const from = seen.search.about?.stream && fields.get('key').match(/^\s*(\d+)(-\w+)?\s*$/)?.[1]; // a number or a position
+  read({ ...seen.search, index: fields.get('index') ?? '', key: from ? '' : fields.get('key'), from, guessed: false, trail: [] });
 }
 
 export function turnPage(to) {
@@ -47,7 +52,8 @@ export function rowsPanel() {
   const { search, rows: page } = seen;
   if (!search) return false;
   const turn = (to, text, possible) => h('button', { type: 'button', 'data-turn': to, disabled: !possible }, text);
-  const buttons = [turn('reverse', search.reverse ? 'From the first' : 'From the last', true), turn('back', 'Back', search.trail.length > 0), turn('next', 'Next', page.next || page.waiting)];
+  const [up, down] = search.from ? ['Read newer', 'Read older'] : ['From the first', 'From the last'];
+  const buttons = [turn('reverse', search.reverse ? up : down, true), turn('back', 'Back', search.trail.length > 0), turn('next', 'Next', page.next || page.waiting)];
   return section('Rows', buttons, searchForm(search),
     page.rows ? [
       page.rows.length > 0 ? grid(page.rows, search) : quiet(nothing(search)),
@@ -55,12 +61,16 @@ export function rowsPanel() {
     ] : search.guessed && page.error?.includes('is no key of') ? quiet(nothing(search)) : outcome(page));
 }
 
-const nothing = ({ key, trail }) => (trail.length > 0 ? 'There are no more rows.' : key ? 'No row has this key.' : 'There are no rows.');
+function nothing({ key, from, reverse, trail }) {
+  if (trail.length > 0) return 'There are no more rows.';
+  if (from) return `No item has this number or a ${reverse ? 'lower' : 'higher'} one.`;
+  return key ? 'No row has this key.' : 'There are no rows.';
+}
 
 function searchForm({ form, about }) {
   const label = about?.stream ? 'Number' : 'Key, or its first parts';
   return h('form', { id: 'find-rows', 'data-key': `search ${form}` },
-    h('select', { name: 'index', 'aria-label': 'Search by' }, h('option', { value: '' }, about?.stream ? 'By number' : 'By key'),
+    h('select', { name: 'index', 'aria-label': 'Search by' }, h('option', { value: '' }, about?.stream ? 'From number' : 'By key'),
       about?.indexes?.map((x) => h('option', { value: x.name }, `By index ${x.name}`))),
     h('input', { name: 'key', 'aria-label': label, placeholder: label, autocomplete: 'off', spellcheck: 'false' }),
     h('button', { type: 'submit' }, 'Find'));

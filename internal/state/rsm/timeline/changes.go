@@ -75,8 +75,21 @@ type Difference struct {
 	Fired              bool // the timer has fired
 }
 
+// A Changed identifies a row, a timer or the state before its values are read.
+type Changed struct {
+	Space, Key string // as in Difference
+
+	shape  string // empty unless it is a row
+	stored []byte
+}
+
+// KeyBegins reports whether it is a row whose key begins with the parts in text. See tables.Search.
+func (c Changed) KeyBegins(text string) bool {
+	return c.shape != "" && tables.KeyBegins(c.shape, c.stored, text)
+}
+
 // Differences yields those of a change for which keep returns true. It leaves out indexes, streams, and tables that were dropped since.
-func (h *History) Differences(c *history.Change, keep func(space, key string) bool) iter.Seq2[Difference, error] {
+func (h *History) Differences(c *history.Change, keep func(Changed) bool) iter.Seq2[Difference, error] {
 	before, after := h.Before(h.Rows, c.Position), h.Before(h.Rows, c.Next())
 	timerBefore := func(p *history.Past, key []byte) (t *timers.Timer, fired bool) {
 		for v := range p.Versions(history.TimerSpace, key) {
@@ -101,7 +114,7 @@ func (h *History) Differences(c *history.Change, keep func(space, key string) bo
 			case space != history.StateSpace:
 				continue
 			}
-			if !keep(space, d.Key) {
+			if !keep(Changed{space, d.Key, shape, key}) {
 				continue
 			}
 			switch space {
