@@ -32,6 +32,16 @@ func (t *Type) Agrees(table, mark string) bool {
 	return t != nil && (t.HasTableMark(table, mark) || !t.HasTableMark(table, ""))
 }
 
+// AgreesOnPrefix is Agrees for any mark that begins with a prefix.
+func (t *Type) AgreesOnPrefix(table, prefix string) bool {
+	if t == nil {
+		return false
+	}
+	first := TableMark(table, prefix)
+	i, _ := slices.BinarySearch(t.Fields, first)
+	return i < len(t.Fields) && strings.HasPrefix(t.Fields[i], first) || !t.HasTableMark(table, "")
+}
+
 // Agree reports whether a majority does.
 func (v Voters) Agree(table, mark string) bool {
 	return v.most(func(t *Type) bool { return t.Agrees(table, mark) })

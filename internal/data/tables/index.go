@@ -32,7 +32,7 @@ func (t *Table) begun(x *Index) *storedIndex {
 }
 
 func (s *storedIndex) mark() string {
-	return fmt.Sprintf("index %s %d %s %t %t %d", s.Name, s.Form.Version, s.Form.KeyShape, s.Form.Unique, s.Form.Partial, s.RowVersion)
+	return indexMarkPrefix(s.Name) + fmt.Sprintf("%d %s %t %t %d", s.Form.Version, s.Form.KeyShape, s.Form.Unique, s.Form.Partial, s.RowVersion)
 }
 
 // covers reports whether the index must have the entry of a row.

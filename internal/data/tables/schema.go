@@ -110,6 +110,8 @@ func (s *Schema) Table(name string) *Table {
 type Members interface {
 	// AllHave reports whether the builds of all members have published a mark of a table, or lack the table.
 	AllHave(table, mark string) bool
+	// AllHavePrefix is AllHave for any mark that begins with a prefix.
+	AllHavePrefix(table, prefix string) bool
 	// AllConfirm is AllHave for what cannot be undone: every build must be known, and must have the mark itself.
 	AllConfirm(table, mark string) bool
 	// Retentions returns the published retentions of a stream that may differ from that of this build. known is false unless all members have one.
@@ -129,6 +131,7 @@ func (Alone) MostHave(string, string) bool   { return true }
 func (Alone) ShortOfSpace() bool             { return false }
 func (Alone) ShortOfMemory() bool            { return false }
 
+func (Alone) AllHavePrefix(string, string) bool  { return true }
 func (Alone) Retentions(string) ([]string, bool) { return nil, true }
 
 // Marks returns what a build publishes of its tables.
@@ -174,6 +177,7 @@ func uniqueMark(name string) string  { return "unique " + name }
 func readerMark(name string) string  { return "reader " + name }
 func droppedMark(name string) string { return "dropped " + name }
 
+func indexMarkPrefix(name string) string  { return "index " + name + " " }
 func droppedFieldMark(path string) string { return "drops field " + path }
 
 func isStream(shape string) bool { return strings.HasPrefix(shape, StreamShape) }

@@ -41,9 +41,8 @@ func (t *Table) adopted(r *record, members Members) *record {
 		if t.declared(r.index(x.Name)) >= 0 {
 			continue
 		}
-		// Builds that differ in the form of a unique index all rely on it, so a new table must not begin without one.
 		s := t.begun(x)
-		if !members.AllHave(t.Name, s.mark()) && !(r.KeyShape == "" && x.Unique && members.AllHave(t.Name, uniqueMark(x.Name))) {
+		if !members.AllHave(t.Name, s.mark()) && !(r.KeyShape == "" && t.allRelyOn(x, members)) {
 			continue
 		}
 		s.Built = r.KeyShape == ""
@@ -68,6 +67,15 @@ func (t *Table) adopted(r *record, members Members) *record {
 		}
 	}
 	return next
+}
+
+// allRelyOn reports whether the builds of all members have an index, perhaps in another form or for another version of the rows.
+// A new table must not begin without it.
+func (t *Table) allRelyOn(x *Index, members Members) bool {
+	if x.Unique {
+		return members.AllHave(t.Name, uniqueMark(x.Name))
+	}
+	return members.AllHavePrefix(t.Name, indexMarkPrefix(x.Name))
 }
 
 // adopt stores and returns what adopted returns.

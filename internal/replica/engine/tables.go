@@ -27,6 +27,10 @@ func (t *tableMembers) Retentions(stream string) ([]string, bool) {
 	return t.builds().Retentions(stream)
 }
 
+func (t *tableMembers) AllHavePrefix(table, prefix string) bool {
+	return t.builds().AllHavePrefix(table, prefix)
+}
+
 func (t *tableMembers) Withholds(s appversion.Stored) error {
 	return t.builds().Withholds(func() appversion.Stored { return s })
 }

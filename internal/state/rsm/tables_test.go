@@ -171,6 +171,8 @@ type others struct {
 	older, short bool
 }
 
+func (o others) AllHavePrefix(string, string) bool { return !o.older }
+
 func (o others) AllHave(string, string) bool { return !o.older }
 func (others) ShortOfSpace() bool            { return false }
 func (o others) ShortOfMemory() bool         { return o.short }

@@ -93,6 +93,7 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 		{past.Canaries, 900003}, // a late heartbeat sets the time back while a node is paused, so changes are dated before their calls
 		{"", 800672},            // likewise, so a read of the present time is refused
 		{past.Clocks, 910036},   // transactions that wait for frozen objects keep another one from freezing
+		{"", 66300141},          // a table that begins beside a migrating canary lacks its plain indexes
 	} {
 		if f := past.New(sim.Past(nil), c.theme).Try(c.seed); !f.Passing() {
 			t.Error(f)

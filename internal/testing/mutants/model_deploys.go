@@ -26,6 +26,12 @@ var deployMutants = []Mutant{
 		"return !lets(parseRetention(text))", "return text == \"\"", "retention"),
 	foundByDeploys("build-that-lacks-a-table-agrees-to-its-drop", "internal/replica/engine/builds/tables.go",
 		"return other.HasTableMark(table, mark)", "return other.Agrees(table, mark)", "drops"),
+	{
+		Name: "table-begins-without-its-indexes", Hazard: 234, File: "internal/data/tables/upkeep.go", Level: ByTest,
+		Old: "return members.AllHavePrefix(t.Name, indexMarkPrefix(x.Name))", New: "return false",
+		Why:      "few cases of the model fill a new table with over 1,000 rows beside a migrating canary",
+		CaughtBy: "./fleet -run ^TestATableThatBeginsBesideAMigratingCanary",
+	},
 	foundByDeploys("canary-drops-a-field-alone", "internal/data/tables/write.go",
 		"carried = stored.Dropped.KeepDropped()", "carried = stored.Carried", "fields"),
 	foundByDeploys("migration-forgets-renamed-fields", "internal/data/tables/format.go",

@@ -170,6 +170,8 @@ type members struct {
 	differ, shortOfSpace bool
 }
 
+func (m members) AllHavePrefix(string, string) bool { return !m.differ }
+
 func (m members) AllHave(string, string) bool    { return !m.differ }
 func (m members) AllConfirm(string, string) bool { return !m.differ }
 func (m members) ShortOfSpace() bool             { return m.shortOfSpace }

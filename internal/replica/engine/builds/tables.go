@@ -11,10 +11,18 @@ import (
 
 // AllHave goes by what each node has published last. So a node that restarts keeps no new table from having its unique indexes.
 func (g Group) AllHave(table, mark string) bool {
+	return g.allPublished(func(other *appversion.Type) bool { return other.Agrees(table, mark) })
+}
+
+func (g Group) AllHavePrefix(table, prefix string) bool {
+	return g.allPublished(func(other *appversion.Type) bool { return other.AgreesOnPrefix(table, prefix) })
+}
+
+func (g Group) allPublished(agrees func(*appversion.Type) bool) bool {
 	builds := g.Mixed()
 	return builds == nil || !slices.ContainsFunc(g.others(), func(node ident.NodeID) bool {
 		p, ok := builds.Of(node)
-		return ok && p.Type(g.Spec.Type) != nil && !p.Type(g.Spec.Type).Agrees(table, mark)
+		return ok && p.Type(g.Spec.Type) != nil && !agrees(p.Type(g.Spec.Type))
 	})
 }
 
