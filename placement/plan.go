@@ -23,7 +23,7 @@ type Group struct {
 	Members  []ident.NodeID // of the current target; empty for a new group
 	Leader   ident.NodeID   // preferred leader of the current target, 0 if none
 	// Voters are the nodes of the members that vote now. They decide whether the group has
-	// a quorum. Empty means the same as Members.
+	// a quorum, and which members stay if too few nodes are left. Empty means the same as Members.
 	Voters []ident.NodeID
 	// Type is the type that a node must know to get a member, see Node.Types. Empty means that any node will do.
 	Type string

@@ -73,6 +73,9 @@ func (m *model) keepLeaving(g *group) {
 	for _, n := range g.relabeled[:min(len(g.relabeled), g.Replicas-len(g.members))] {
 		g.add(n)
 	}
+	if g.cause == Repair {
+		m.recallVoters(g)
+	}
 	slices.SortStableFunc(g.leaving, func(a, b *node) int { return compareBools(b == g.leader, a == g.leader) })
 	for len(g.leaving) > 0 && len(g.members) < g.Replicas {
 		n := g.leaving[0]
@@ -85,6 +88,19 @@ func (m *model) keepLeaving(g *group) {
 		g.dead = g.dead[1:]
 	}
 	m.tooFewNodes(g)
+}
+
+// recallVoters takes back the living voters that a move was about to remove, after the move has lost one of its nodes.
+func (m *model) recallVoters(g *group) {
+	for _, id := range uniqueSorted(g.Voters) {
+		switch n := m.byID[id]; {
+		case n == nil || n.State == Dead || g.has(n) || slices.Contains(g.Members, id):
+		case !n.State.keepsMembers():
+			g.leaving = append(g.leaving, n)
+		case len(g.members) < g.Replicas:
+			g.add(n)
+		}
+	}
 }
 
 // compareLoss sorts the member first that a group should lose first: on a node that may not get

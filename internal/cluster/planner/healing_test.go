@@ -119,3 +119,25 @@ func (h *healing) canReachTarget() bool {
 	}
 	return 2*h.intact(g.Target) > len(g.Target) && !slices.ContainsFunc(g.Target, cannotJoin)
 }
+
+func TestADrainKeepsItsVoterIfTheOnlyReplacementIsLost(t *testing.T) {
+	for _, loss := range []catalog.Command{
+		&catalog.SetNodeState{ID: 4, To: placement.Dead}, &catalog.ForgetNode{ID: 4}, &catalog.ForgetNode{ID: 4, Force: true},
+	} {
+		f := newFleet(t, 4, 4, 0)
+		f.apply(&catalog.AddGroup{Name: "g", Type: "t", Replicas: 3, Members: []ident.NodeID{1, 2, 3}})
+		f.settle()
+		f.apply(&catalog.SetNodeState{ID: 3, To: placement.Draining})
+		f.do()
+		if got := f.group("g").TargetNodes(); !slices.Equal(got, []ident.NodeID{1, 2, 4}) {
+			t.Fatalf("the drain has the target %v", got)
+		}
+		f.silence(4)
+		f.apply(&catalog.SetNodeState{ID: 4, To: placement.Suspect})
+		f.apply(loss)
+		f.finish()
+		if got := f.group("g").TargetNodes(); !slices.Equal(got, []ident.NodeID{1, 2, 3}) {
+			t.Errorf("after %+v, the target is %v", loss, got)
+		}
+	}
+}

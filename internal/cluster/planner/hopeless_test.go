@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -42,7 +43,7 @@ func TestGroupsThatWaitForALostLeaderMoveWithinTheLimit(t *testing.T) {
 	}
 }
 
-// A group for which no node is available keeps its target. It must not block other groups: the
+// A group for which no node is available stays where it is. It must not block other groups: the
 // catalog would refuse the whole command if it contained a target without members.
 func TestAGroupThatNoNodeCanHaveStopsNoOther(t *testing.T) {
 	f := newFleet(t, 3, 1, 0)
@@ -59,11 +60,10 @@ func TestAGroupThatNoNodeCanHaveStopsNoOther(t *testing.T) {
 	f.kill(2)
 	for range 5 {
 		f.after(time.Minute)
-		for _, target := range f.do().Targets { // commits all of them, or fails
-			if target.Group == g.ID {
-				t.Fatalf("%+v", target)
-			}
-		}
+		f.do() // commits all targets, or fails
+	}
+	if now := f.group("alone"); !slices.Equal(now.Target, g.Configured()) || now.Epoch != g.Epoch+2 {
+		t.Errorf("the target is %v in epoch %d; want it to return once to %v", now.Target, now.Epoch, g.Configured())
 	}
 	if o := f.group("other"); o.Preferred == 2 {
 		t.Errorf("the other group is to have %v, led by the node that is lost", o.Target)
