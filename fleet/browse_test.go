@@ -91,7 +91,7 @@ func TestHistoryTakesKeysAndNamesFieldsLikeRowsOnRequest(t *testing.T) {
 			for _, c := range h.Changes {
 				got = append(got, c.New...)
 			}
-			if err != nil || string(got) != want {
+			if err != nil || string(got) != want || h.KeyPrefix != f.KeyPrefix {
 				t.Errorf("%+v finds %s, %v; want %s", f, got, err, want)
 			}
 		}
@@ -107,7 +107,7 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 		for name, bytes := range map[string]int{"eu/a": 20_000, "eu/b": 90_000, "eu/c": 50_000, "us/a": 200_000} {
 			r.joins(name, clubMember{Email: strings.Repeat("x", bytes)}, nil)
 		}
-		slack := int64(2000) // at first, a snapshot may replace the log between two reads
+		time.Sleep(time.Second) // so that no snapshot replaces the log between two reads of a size
 		expect := func(about api.About, want string) {
 			t.Helper()
 			all, err := node.ListGroupsAbout(r.ctx, about)
@@ -116,7 +116,7 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 			for _, g := range all {
 				status, err := node.GroupStatus(r.ctx, g.Name)
 				r.must(err)
-				if got = append(got, g.Name); g.Load == nil || max(g.Load.Bytes-status.Load.Bytes, status.Load.Bytes-g.Load.Bytes) > slack {
+				if got = append(got, g.Name); g.Load == nil || g.Load.Bytes != status.Load.Bytes {
 					t.Errorf("%s is listed with %+v, and has %+v", g.Name, g.Load, status.Load)
 				}
 			}
@@ -130,7 +130,6 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 			expect(api.About{By: "size", Prefix: "eu/", Limit: 2}, "[eu/b eu/c]")
 			expect(api.About{By: "size", Type: "other", Limit: 2}, "[]")
 			time.Sleep(3 * time.Minute)
-			slack = 0
 		}
 		r.joins("eu/a", clubMember{ID: 1}, nil)
 		time.Sleep(time.Second)

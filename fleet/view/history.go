@@ -47,6 +47,8 @@ type History struct {
 	Cause   string    `json:"cause,omitempty"`
 	Changes []Change  `json:"changes"`
 	Next    string    `json:"next,omitempty"` // empty on the last page
+	// KeyPrefix confirms that HistoryFilter.KeyPrefix has applied to this page. A leader that runs release 5 matches only exact keys.
+	KeyPrefix bool `json:"key_prefix,omitempty"`
 }
 
 // A Change is that of one row, one timer or the state.

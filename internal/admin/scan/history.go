@@ -54,12 +54,6 @@ type Plan struct {
 	Keys *globalindex.Shifts `json:",omitempty"`
 }
 
-// A changesPage answers a question that has a filter.
-type changesPage struct {
-	view.History
-	KeyPrefix bool `json:",omitempty"` // the leader has understood HistoryFilter.KeyPrefix, which release 5 ignores
-}
-
 // History returns a page of the changes of an object.
 func (s *Scanner) History(ctx context.Context, name, typeName string, f view.HistoryFilter) (h view.History, err error) {
 	if _, err := parsePosition(f.Before); err != nil || f.Limit < 0 || f.Limit > mostChanges {
@@ -69,20 +63,16 @@ func (s *Scanner) History(ctx context.Context, name, typeName string, f view.His
 		return h, fmt.Errorf("%w: type %q has no table %.100q: give one of %s", group.ErrInvalidArgument, typeName, f.Table, strings.Join(known, ", "))
 	}
 	q := relation.Scan{Parts: []relation.Part{statesOf(typeName, relation.Objects{Names: []string{name}})}}
-	var page changesPage
 	err = s.scan(ctx, q, &question{Filter: &f}, func(b relation.Batch) error {
 		if b.Rows == 0 {
 			return nil
 		}
-		return json.Unmarshal(b.Cells, &page)
+		return json.Unmarshal(b.Cells, &h)
 	})
-	if err == nil && page.Group == "" {
+	if err == nil && h.Group == "" {
 		err = fmt.Errorf("object %q has never been used, or is gone: %w", name, group.ErrNoHistory)
 	}
-	if err == nil && f.Key != "" && f.KeyPrefix && !page.KeyPrefix && f.Before == "" && len(page.Changes) == 0 {
-		err = fmt.Errorf("%w: no change has exactly this key, and the leader runs release 5, which needs the exact text: finish the upgrade", group.ErrInvalidArgument)
-	}
-	return page.History, err
+	return h, err
 }
 
 // tablesOf returns what the Table of a change can be.
@@ -124,8 +114,8 @@ func (c *cursor) answer(ctx context.Context, h *timeline.History, g *target, p p
 	a := answering{cursor: c, ctx: ctx, History: h, values: projection.NewValues(c.Types[g.Type], f != nil && f.JSONNames)}
 	var answer any
 	if f != nil {
-		page := &changesPage{view.History{Group: g.Name, Type: g.Type}, f.KeyPrefix}
-		answer, err = page, a.list(&page.History, f)
+		page := &view.History{Group: g.Name, Type: g.Type, KeyPrefix: f.KeyPrefix}
+		answer, err = page, a.list(page, f)
 	} else {
 		plan := &Plan{ObjectRewind: view.ObjectRewind{Type: g.Type}}
 		a.tallies = a.newTallies(g)
