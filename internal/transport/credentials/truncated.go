@@ -7,12 +7,12 @@ import (
 )
 
 // checkWhole refuses to replace the whole contents of a file with truncated ones, because peers would then refuse this node, or it would
-// refuse them. Without whole contents to keep, it only warns: the missing certificate may not be needed, and renewals must still work.
+// refuse them. Without better contents to keep, it only warns: the missing certificate may not be needed, and renewals must still work.
 func (c *Certificate) checkWhole(file string, used, next []byte) error {
 	if !isTruncated(next) {
 		return nil
 	}
-	if len(used) > 0 && !isTruncated(used) {
+	if len(used) > 0 && !isTruncated(used) || wholeBlocks(next) < wholeBlocks(used) {
 		return fmt.Errorf("%s has an incomplete certificate: copy the whole file again", file)
 	}
 	if !bytes.Equal(used, next) {
@@ -29,8 +29,12 @@ func isTruncated(text []byte) bool {
 			begun++
 		}
 	}
+	return begun > wholeBlocks(text)
+}
+
+func wholeBlocks(text []byte) (n int) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		begun--
+		n++
 	}
-	return begun > 0
+	return n
 }

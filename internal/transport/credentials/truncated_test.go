@@ -40,7 +40,7 @@ func TestANodeWithATruncatedBundleStartsAndRenewsItsCertificate(t *testing.T) {
 	files := filesIn(t.TempDir())
 	write(t, files.Cert, certificate)
 	write(t, files.Key, key)
-	write(t, files.CA, slices.Concat(certificate, certificate[:100]))
+	write(t, files.CA, slices.Concat(certificate, certificate, certificate[:100]))
 	var log bytes.Buffer
 	c, err := Open(files, nil, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
@@ -50,6 +50,10 @@ func TestANodeWithATruncatedBundleStartsAndRenewsItsCertificate(t *testing.T) {
 	write(t, files.Cert, slices.Concat(certificate, certificate))
 	if err := c.Reload(); err != nil || c.Config() == before {
 		t.Errorf("the renewal was not used: %v", err)
+	}
+	write(t, files.CA, slices.Concat(certificate, certificate[:100]))
+	if c.Reload() == nil {
+		t.Error("a bundle that has lost another certificate was accepted")
 	}
 	if strings.Count(log.String(), "incomplete certificate") != 1 {
 		t.Errorf("want one warning, got:\n%s", &log)
