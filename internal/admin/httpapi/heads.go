@@ -27,7 +27,7 @@ const (
 // connection that has held its memory longest: a good request does so only for a moment. A connection is safe while stays count all requests on it.
 //
 // An HTTP/2 connection can hold some memory for all its life, such as the buffers of its decoders. Once it has carried an accepted request, that memory
-// counts in a pool of its own. Connections are closed only from the larger pool, so neither kind of caller can push out the other.
+// counts in a pool of its own. Connections are closed only from the larger pool, so a pool with at most half of the limit loses none.
 type heads struct {
 	log *loglimit.Log
 

@@ -70,7 +70,7 @@ func (t *Table) adopted(r *record, members Members) *record {
 }
 
 // allRelyOn reports whether the builds of all members have an index, perhaps in another form or for another version of the rows.
-// A new table must not begin without it.
+// A new table must not begin without it. An index counts as unique only if it is unique in all builds.
 func (t *Table) allRelyOn(x *Index, members Members) bool {
 	if x.Unique {
 		return members.AllHave(t.Name, uniqueMark(x.Name))

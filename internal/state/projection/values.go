@@ -14,7 +14,7 @@ type Values struct {
 	readers   map[string]*Reader // by table; nil if the program lacks it
 }
 
-// NewValues returns those of a type. With jsonNames, json tags replace the stored names of fields.
+// NewValues returns the Values of a type. With jsonNames, json tags replace the stored names of fields.
 func NewValues(program group.Type, jsonNames bool) *Values {
 	return &Values{program: program, jsonNames: jsonNames, readers: make(map[string]*Reader)}
 }

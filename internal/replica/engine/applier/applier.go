@@ -119,7 +119,7 @@ type Applier struct {
 	scheduled bool
 	isAwaited bool // awaited is not empty
 	stopped   bool
-	leading   bool         // as the hooks were told. Not guarded by mu; here it needs no padding
+	leading   bool         // as the hooks were told. Guarded by machineMu; here it needs no padding
 	readers   atomic.Int32 // goroutines that wait for machineMu. Here it needs no padding
 	run       func()       // applySome, bound once
 

@@ -58,7 +58,7 @@ type Transaction struct {
 
 	mu      sync.Mutex
 	callers []func([]byte, error) // one for each copy of the request, nil once they are answered
-	result  []byte                // of its committed item, if it was slow
+	result  []byte                // kept for late copies, if it is small and the transaction was slow
 }
 
 // New returns a transaction that is not open yet. Its prepare continues the span of a traced caller.
