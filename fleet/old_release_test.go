@@ -150,7 +150,7 @@ func (f *oldFleet) expectVersion(i, want int) {
 
 func TestHazard291_NodesOfOldReleasesAreRefused(t *testing.T) {
 	t.Parallel()
-	for _, release := range []int{feature.Release3, feature.Release4} {
+	for _, release := range []int{feature.Release3, feature.Release5} {
 		t.Run(fmt.Sprint("release ", release), func(t *testing.T) { testRefusal(t, release) })
 	}
 }
@@ -161,7 +161,7 @@ func testRefusal(t *testing.T, release int) {
 
 		// One node is upgraded by mistake, and goes back.
 		f.start(2, current)
-		if err := f.activate(2); err == nil || !strings.Contains(err.Error(), runsOld) || !strings.Contains(err.Error(), "release 5 first") {
+		if err := f.activate(2); err == nil || !strings.Contains(err.Error(), runsOld) || !strings.Contains(err.Error(), "release 6 first") {
 			t.Fatalf("Activate among old nodes: %v", err)
 		}
 		if !f.reports(2, "releases_differ", "n0", runsOld) {
@@ -207,14 +207,14 @@ func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := newOldFleet(t, 3, feature.Release4)
+		f := newOldFleet(t, 3, feature.Release5)
 		f.upgrade(1, 2)
 		f.start(3, current)
 		noErrors(t, f.activate(3))
-		if !f.reports(3, "releases_differ", "n0", "runs release 4") {
+		if !f.reports(3, "releases_differ", "n0", "runs release 5") {
 			t.Error("the new node does not report the old one")
 		}
-		if d, err := f.nodes[3].NodeDetail(f.ctx, "n0"); err != nil || d.Alive || !strings.Contains(d.Reason, "runs release 4") {
+		if d, err := f.nodes[3].NodeDetail(f.ctx, "n0"); err != nil || d.Alive || !strings.Contains(d.Reason, "runs release 5") {
 			t.Errorf("the new node describes the old one as %+v, %v", d.Node, err)
 		}
 		time.Sleep(70 * time.Second)
@@ -268,14 +268,14 @@ func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := newOldFleet(t, 4, feature.Release5)
+		f := newOldFleet(t, 4, feature.Release6)
 		noErrors(t, f.nodes[3].Deactivate(f.ctx, nil))
 		f.upgrade(0, 1)
 		if f.reports(0, "releases_differ", "n3", "") {
 			t.Error("the drained node is reported while an active one holds back the cluster version too")
 		}
 		f.upgrade(2)
-		f.expectVersion(0, feature.Release5)
+		f.expectVersion(0, feature.Release6)
 		if !f.reports(0, "releases_differ", "n3", "still runs the old program") {
 			t.Errorf("the drained node that runs is not reported: %+v", f.status(0).Problems)
 		}
@@ -284,8 +284,8 @@ func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 		}
 		noErrors(t, f.nodes[3].Close())
 		time.Sleep(15 * time.Second)
-		f.expectVersion(0, feature.Release5)
-		if !f.reports(0, "releases_differ", "n3", "stays at 5") {
+		f.expectVersion(0, feature.Release6)
+		if !f.reports(0, "releases_differ", "n3", "stays at 6") {
 			t.Errorf("the drained node is not reported: %+v", f.status(0).Problems)
 		}
 		noErrors(t, f.nodes[0].Forget(f.ctx, "n3", false))

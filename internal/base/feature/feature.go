@@ -24,16 +24,14 @@ const (
 	Release3 = 3
 	Release4 = 4
 	Release5 = 5
+	Release6 = 6
 	// Newest is the newest version that this program knows.
-	Newest = 6
+	Newest = 7
 )
 
 // Accepts reports whether this program runs beside a node whose program knows versions up to known. That is true from the previous
 // release on.
-func Accepts(known uint8) bool { return known >= Release5 }
-
-// PreviousAccepts is Accepts as the previous release answers it.
-func PreviousAccepts(known uint8) bool { return known >= Release4 }
+func Accepts(known uint8) bool { return known >= Release6 }
 
 // CanRise reports whether a program that knows versions up to known lets a fleet rise above its present version.
 func CanRise(present, known uint8) bool { return known > present }
@@ -108,18 +106,18 @@ const (
 	QuietLeases      Feature = Release5 // a group with leases can be quiet
 )
 
-// The features that are not released yet.
+// The features of release 6.
 const (
-	DerivedHistory       Feature = 6 // replicas derive the history of a large change from their own rows and timers
-	RewindBarrier        Feature = 6 // the catalog creates no object that a freezing rewind selects
-	RecordedCreation     Feature = 6 // a history that began with its object says that the object did not exist before
-	DirectTransactions   Feature = 6 // a transaction does not lock its coordinator. Release 5 did that for two groups, with requests that are declined now
-	KeySlots             Feature = 6 // the key of a client's transaction replaces that of an earlier one, whose call is over
-	TransactionFunctions Feature = 6 // the steps of a transaction can require the answers that a function has seen, and objects can be held for it
-	Homes                Feature = 6 // the catalog records the zone of a group's callers, and nodes report where calls come from
-	GlobalIndexes        Feature = 6 // objects keep indexes across objects, and the catalog records them
-	LeaseChanges         Feature = 6 // the lease of a group can change, because followers decline a promise that they cannot keep
-	CanceledWatches      Feature = 6 // a poll of a watch has a ticket, so that its query stops when the watcher leaves
-	TentativeCommands    Feature = 6 // a key does not keep the answer to an attempt of a waiting command that was in vain
-	EditContinuity       Feature = 6 // the result of an edit tells whether earlier batches of its import are still there
+	DerivedHistory       Feature = Release6 // replicas derive the history of a large change from their own rows and timers
+	RewindBarrier        Feature = Release6 // the catalog creates no object that a freezing rewind selects
+	RecordedCreation     Feature = Release6 // a history that began with its object says that the object did not exist before
+	DirectTransactions   Feature = Release6 // a transaction does not lock its coordinator. Release 5 did that for two groups, with requests that are declined now
+	KeySlots             Feature = Release6 // the key of a client's transaction replaces that of an earlier one, whose call is over
+	TransactionFunctions Feature = Release6 // the steps of a transaction can require the answers that a function has seen, and objects can be held for it
+	Homes                Feature = Release6 // the catalog records the zone of a group's callers, and nodes report where calls come from
+	GlobalIndexes        Feature = Release6 // objects keep indexes across objects, and the catalog records them
+	LeaseChanges         Feature = Release6 // the lease of a group can change, because followers decline a promise that they cannot keep
+	CanceledWatches      Feature = Release6 // a poll of a watch has a ticket, so that its query stops when the watcher leaves
+	TentativeCommands    Feature = Release6 // a key does not keep the answer to an attempt of a waiting command that was in vain
+	EditContinuity       Feature = Release6 // the result of an edit tells whether earlier batches of its import are still there
 )

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -37,15 +38,15 @@ func (b *Bootstrap) ShareRefusals(ctx context.Context) {
 	}
 }
 
-// refusalRequests returns the encoded requests for a list of refusals. Release 5 works beside release 4, but refuses whatever an OpRefuse names.
-// So nodes of release 4 go into a request that release 5 does not know. Otherwise one node that is upgraded too early would split such a fleet.
+// refusalOperations has, for each release, a request that the following release does not know. A node works beside the previous
+// release, but refuses whatever such a request names. With a single request, one node that is upgraded too early would split a fleet.
+var refusalOperations = map[int]rpc.Operation{feature.Release4: rpc.OpRefuseRelease4, feature.Release5: rpc.OpRefuseRelease5}
+
+// refusalRequests returns the encoded requests for a list of refusals.
 func refusalRequests(refused []*peers.TooOld) (requests []string) {
 	byOperation := make(map[rpc.Operation][]*peers.TooOld)
 	for _, old := range refused {
-		op := rpc.OpRefuse
-		if feature.PreviousAccepts(feature.Version(old.Release)) {
-			op = rpc.OpRefuseNewer
-		}
+		op := cmp.Or(refusalOperations[old.Release], rpc.OpRefuse)
 		byOperation[op] = append(byOperation[op], old)
 	}
 	for _, op := range slices.Sorted(maps.Keys(byOperation)) {
@@ -74,7 +75,7 @@ func (b *Bootstrap) tellRefusals(ctx context.Context, request []byte, told map[i
 	return all
 }
 
-// ServeRefuse answers rpc.OpRefuse and rpc.OpRefuseNewer.
+// ServeRefuse answers rpc.OpRefuse and the refusalOperations.
 func (b *Bootstrap) ServeRefuse(refused []peers.TooOld) bool {
 	for _, old := range refused {
 		if b.Peers.Refuse(old) {

@@ -8,9 +8,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
-func TestRelease5IsNeverToldToRefuseRelease4(t *testing.T) {
-	refused := []*peers.TooOld{{Release: 2}, {Release: 3}, {Release: 4}}
-	want := []string{string(rpc.EncodeRequest(rpc.OpRefuse, refused[:2])), string(rpc.EncodeRequest(rpc.OpRefuseNewer, refused[2:]))}
+func TestNoReleaseIsToldToRefuseThePreviousOne(t *testing.T) {
+	refused := []*peers.TooOld{{Release: 2}, {Release: 3}, {Release: 4}, {Release: 5}}
+	want := []string{
+		string(rpc.EncodeRequest(rpc.OpRefuse, refused[:2])),
+		string(rpc.EncodeRequest(rpc.OpRefuseRelease4, refused[2:3])),
+		string(rpc.EncodeRequest(rpc.OpRefuseRelease5, refused[3:])),
+	}
 	if got := refusalRequests(refused); !slices.Equal(got, want) {
 		t.Errorf("the requests are %q, want %q", got, want)
 	}

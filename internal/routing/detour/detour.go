@@ -49,7 +49,8 @@ func isRelayable(op rpc.Operation) bool {
 	switch op {
 	case rpc.OpRelay: // it could go in a circle
 		return false
-	case rpc.OpForwardMove, rpc.OpReadState, rpc.OpBatch, rpc.OpSeeds, rpc.OpStart, rpc.OpCreateVote, rpc.OpRefuse, rpc.OpRefuseNewer, rpc.OpRecoverCatalog:
+	case rpc.OpForwardMove, rpc.OpReadState, rpc.OpBatch, rpc.OpSeeds, rpc.OpStart, rpc.OpCreateVote,
+		rpc.OpRefuse, rpc.OpRefuseRelease4, rpc.OpRefuseRelease5, rpc.OpRecoverCatalog:
 		return false
 	}
 	return true

@@ -13,7 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
-// Nodes of releases 2 to 4 are refused, see feature.Accepts. Their handshake and their gossip are those of release 5, so only a heartbeat gives
+// Nodes of releases 2 to 5 are refused, see feature.Accepts. Their handshake and their gossip are those of release 6, so only a heartbeat gives
 // them away. From then on the wire has no connection to that process, and it counts as down although gossip hears it. An old node sends
 // heartbeats only to nodes that it knows, so nodes share the list of refused nodes, see bootstrap.ShareRefusals.
 //
@@ -22,7 +22,7 @@ import (
 
 // TooOldRemedy says what to do about a TooOld.
 const TooOldRemedy = "if most nodes are upgraded, upgrade the rest; otherwise restart the upgraded nodes with the old program, and run no recovery; " +
-	"then upgrade the fleet to release 5 first, one release at a time, or stop all nodes and start them with the new program"
+	"then upgrade the fleet to release 6 first, one release at a time, or stop all nodes and start them with the new program"
 
 // TooOld describes a process that is refused because of its release.
 type TooOld struct {
@@ -35,7 +35,7 @@ type TooOld struct {
 
 // Reason says why the process is refused.
 func (o *TooOld) Reason() string {
-	return fmt.Sprintf("node %s runs release %d, and upgraded nodes work only with release 5 or later", o.Name, o.Release)
+	return fmt.Sprintf("node %s runs release %d, and upgraded nodes work only with release 6 or later", o.Name, o.Release)
 }
 
 func (o *TooOld) Error() string { return o.Reason() + ": " + TooOldRemedy }

@@ -91,11 +91,12 @@ const (
 	OpScanList                            // scan.listRequest: which groups a scan reads
 	OpScan                                // scan.request: the next rows of some groups that are led there
 	OpPast                                // router.PastRequest: whether the catalog knows all objects of a time
-	OpRefuseNewer                         // as OpRefuse, for processes that release 5 still accepts
+	OpRefuseRelease4                      // as OpRefuse, for processes that release 5 still accepts
 	OpIndexRead                           // a globalindex.Read as a query, from a node that has no copy of the catalog
 	OpMembersDigest                       // a node: a digest of the members that the current catalog lists for it
 	OpTicketWatch                         // group(8) ticket(16) index(8) sum(16) query: an OpWatch that OpCancelQuery can cancel
 	OpCallers                             // homes.Report: the calls of groups that have entered the fleet at the sender
+	OpRefuseRelease5                      // as OpRefuse, for processes that release 6 still accepts
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
