@@ -168,6 +168,13 @@ func (g *replicaSet) control() {
 	}
 }
 
+// changeLease turns the group's leader lease on or off.
+func (g *replicaSet) changeLease() {
+	c := config
+	c.LeaseDrift = pick(g.world, 0, 50*time.Millisecond)
+	g.propose(protocol.Item{Kind: protocol.ItemConfigure, Body: rsm.EncodeConfig(c)}, nil)
+}
+
 // end tries to end the group in one of the three ways.
 func (g *replicaSet) end() {
 	if g.large && g.oneIn(6) { // its burial takes several entries, and so does a rewind that revives it

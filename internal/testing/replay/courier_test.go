@@ -25,6 +25,8 @@ func (g *replicaSet) runCourier() {
 	}
 	if l, locked := transaction.LockOf(&s.Ledger, s.Ledger.Holder()); locked && l.Coordinator == "" {
 		g.coordinate(l)
+	} else if locked && l.ID.IsHold() { // it expires, or its function releases it
+		g.request(protocol.Request{Kind: protocol.RequestResolve, ID: l.ID, Brief: g.oneIn(2)}, nil)
 	} else if locked && g.oneIn(2) {
 		g.inquire(l)
 	}

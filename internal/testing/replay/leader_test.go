@@ -42,8 +42,8 @@ var config = group.Config{SessionTTL: time.Minute, MaxSessions: 12}
 func (g *replicaSet) newIdentity() program.Identity {
 	g.lastID++
 	return program.Identity{
-		Group: ident.GroupID(100) + g.lastID, Name: g.name, Created: g.now, Type: g.build.groupType(), Guard: &tracer{trace: g.trace},
-		KnownRules: lastVersion, InFleet: g.inFleet,
+		Group: ident.GroupID(100) + g.lastID, Name: g.name, Created: g.now, Type: g.typeOf(g.build), Guard: &tracer{trace: g.trace},
+		KnownRules: lastVersion, InFleet: g.inFleet, IndexLimits: g.indexLimits,
 	}
 }
 
@@ -143,7 +143,12 @@ func (g *replicaSet) evaluate(version uint8, items []protocol.Item) *trial.Evalu
 	if g.oneIn(12) {
 		l.Members, l.Observer = nil, nil
 	}
-	e, err := g.leader.EvaluateAs(l, g.now, items, g.oneIn(2))
+	l = g.withIndexes(l)
+	withRuns := g.oneIn(2)
+	e, err := g.leader.EvaluateAs(l, g.now, items, withRuns)
+	for err == nil && g.refuses(e.Claims, l.Verdicts) {
+		e, err = g.leader.EvaluateAs(l, g.now, items, withRuns)
+	}
 	if err != nil {
 		g.logf("  %s cannot evaluate: %s", g.name, showError(err))
 		return nil

@@ -119,9 +119,16 @@ type application[S any] struct {
 	group.Type
 }
 
-var types = make(map[build]group.Type)
+// A variant is a build with or without global indexes.
+type variant struct {
+	build
+	global bool
+}
 
-func (b build) groupType() group.Type {
+var types = make(map[variant]group.Type)
+
+func (w *world) typeOf(of build) group.Type {
+	b := variant{of, w.global}
 	if types[b] == nil {
 		switch b.edition {
 		case secondEdition:
@@ -135,14 +142,17 @@ func (b build) groupType() group.Type {
 	return types[b]
 }
 
-func define[S any](b build, add func(*S, int) *string) *application[S] {
+func define[S any](b variant, add func(*S, int) *string) *application[S] {
 	d := group.Define(typeName, func() *S { return new(S) })
-	p := &application[S]{build: b, add: add}
+	p := &application[S]{build: b.build, add: add}
 	if b.object {
 		d = group.DefineObject(typeName, func() *S { return new(S) }).MaxStateBytes(2000)
 	}
 	if p.tables = b.object && b.tables; p.tables {
 		p.defineTables(d)
+	}
+	if b.object && b.global {
+		p.defineGlobalIndexes(d)
 	}
 	if b.object && b.history > 0 {
 		d.KeepHistory(b.history).MaxHistoryBytes(b.historyBytes)
@@ -320,7 +330,7 @@ func (e *encoder) Query(ctx context.Context, name string, call []byte, _ ...grou
 	return e.Command(ctx, name, call)
 }
 
-var client = define(build{}, (*firstState).add)
+var client = define(variant{}, (*firstState).add)
 
 func encode[A any](operation *group.Operation[firstState, A, string], arg A) []byte {
 	var e encoder

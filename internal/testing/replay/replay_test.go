@@ -16,8 +16,10 @@ var (
 )
 
 const (
-	digestFile                = "testdata/digests.txt" // line n has the digest of seed n
-	quickSeeds, recordedSeeds = 20, 1000
+	digestFile      = "testdata/digests.txt" // line n has the digest of seed n
+	recordedSeeds   = 1300
+	firstGlobalSeed = 1001
+	quickSeeds      = 12 // from 1 on, and as many from firstGlobalSeed on
 )
 
 func TestMain(m *testing.M) {
@@ -39,19 +41,19 @@ func TestHistoriesHaveTheRecordedDigests(t *testing.T) {
 	if err != nil || len(recorded) != recordedSeeds {
 		t.Fatalf("%s has %d digests, want %d: %v", digestFile, len(recorded), recordedSeeds, err)
 	}
-	if !*allSeeds {
-		recorded = recorded[:tuning.Runs(quickSeeds, recordedSeeds)]
-	}
 	var changed []int
 	for i, want := range recorded {
+		if !*allSeeds && i%(firstGlobalSeed-1) >= tuning.Runs(quickSeeds, recordedSeeds) {
+			continue
+		}
 		if play(t, i+1, io.Discard) != want {
 			changed = append(changed, i+1)
 		}
 	}
 	if len(changed) > 0 {
-		t.Errorf("%d of %d histories have changed, first those of the seeds %v. Run this here and at an earlier commit, "+
+		t.Errorf("%d histories have changed, first those of the seeds %v. Run this here and at an earlier commit, "+
 			"and compare the output:\n\tgo test -C internal/testing/replay -history %d",
-			len(changed), len(recorded), changed[:min(len(changed), 20)], changed[0])
+			len(changed), changed[:min(len(changed), 20)], changed[0])
 	}
 }
 

@@ -113,7 +113,7 @@ func (g *replicaSet) deploy() {
 		b.edition = pick(g.world, firstEdition, secondEdition)
 	}
 	id, snapshot := g.leader.Identity, g.snapshot(g.leader)
-	id.Type = b.groupType()
+	id.Type = g.typeOf(b)
 	g.logf("  deploy %v", b)
 	leader := g.load(id, g.leader.Index, snapshot)
 	if leader == nil {
@@ -182,6 +182,7 @@ func (g *replicaSet) restore() {
 	}
 	state, err := rsm.AbortUndecided(bytes.NewReader(from.snapshot), g.name)
 	g.must(err)
+	state = g.markCopy(state, from.of)
 	if g.version >= lingerVersion && g.oneIn(2) {
 		if state, err = g.inherit(state, from.build); err != nil {
 			g.logf("  cannot inherit: %s", showError(err))
@@ -189,7 +190,7 @@ func (g *replicaSet) restore() {
 		}
 	}
 	id := g.newIdentity()
-	id.Type, id.Loaded = from.build.groupType(), true
+	id.Type, id.Loaded = g.typeOf(from.build), true
 	var first rsm.State
 	first.Init(id, config, 1, g.now)
 	head, err := first.Transplant(state, pick[uint64](g.world, 0, 0, 1))
@@ -210,7 +211,7 @@ func (g *replicaSet) inherit(state io.Reader, b build) (io.Reader, error) {
 		return state, nil
 	}
 	if g.oneIn(2) {
-		state, err = rsm.NewSnapshot(b.groupType())
+		state, err = rsm.NewSnapshot(g.typeOf(b))
 		g.must(err)
 	}
 	return remains.Inherit(state, remains.NeedType() || g.oneIn(2))

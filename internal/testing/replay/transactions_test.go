@@ -36,7 +36,11 @@ func (w *world) newTransaction(kind protocol.RequestKind, groups ...*replicaSet)
 // transact begins a transaction that this group coordinates.
 func (g *replicaSet) transact() {
 	groups := slices.DeleteFunc(slices.Clone(g.groups), func(o *replicaSet) bool { return o.name < g.name || o != g && g.oneIn(5) })
-	g.request(g.newTransaction(protocol.RequestBegin, groups...), func(a protocol.Answer, _ error) {
+	g.begin(g.newTransaction(protocol.RequestBegin, groups...))
+}
+
+func (g *replicaSet) begin(r protocol.Request) {
+	g.request(r, func(a protocol.Answer, _ error) {
 		if a.Status == protocol.StatusPending && !g.oneIn(4) {
 			g.request(protocol.Request{Kind: protocol.RequestCollect, ID: protocol.ID(a.Body)}, nil)
 		}
@@ -68,7 +72,7 @@ func (g *replicaSet) prepare(id protocol.ID, steps typedef.Steps, names []string
 		return
 	}
 	own, _ := steps.Of(names[0])
-	r := protocol.Request{Kind: protocol.RequestPrepare, ID: id, Name: g.name, Body: typedef.StepsFormat.Append(nil, own)}
+	r := protocol.Request{Kind: protocol.RequestPrepare, ID: id, Name: g.name, Reply: string(own[0].Hold), Body: typedef.StepsFormat.Append(nil, own)}
 	if g.oneIn(10) { // as a leader of release 5 asks
 		r.Number, r.Brief = uint64(protocol.Parallel), true
 	}

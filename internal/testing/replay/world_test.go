@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
 // The driver has its own numbers for cluster versions, so that a new version changes no history.
@@ -33,6 +34,10 @@ type world struct {
 	diskFull     bool
 	members      members
 	policy       *history.Policy // the operator's
+
+	global      bool // the history has global indexes and transaction functions
+	indexes     indexCatalog
+	indexLimits program.IndexLimits
 
 	groups  []*replicaSet
 	lastID  ident.GroupID
@@ -77,6 +82,16 @@ var events = []event{
 	{"tick", 4, (*replicaSet).tick},
 }
 
+// globalEvents happen only from firstGlobalSeed on, so that the histories of the earlier seeds stay as they were recorded.
+var globalEvents = []event{
+	{"function", 16, (*replicaSet).runFunction},
+	{"hold object", 4, (*replicaSet).holdObject},
+	{"record indexes", 2, (*replicaSet).recordIndexes},
+	{"send to indexes", 14, (*replicaSet).sendToIndexes},
+	{"probe", 8, (*replicaSet).probeIndex},
+	{"lease", 1, (*replicaSet).changeLease},
+}
+
 // play runs the history of a seed, writes its trace, and returns its digest.
 func play(t *testing.T, seed int, out io.Writer) string {
 	w := &world{trace: newTrace(out), t: t, seed: seed, random: rand.NewPCG(uint64(seed), 1), now: 1_800_000_000e9}
@@ -85,6 +100,10 @@ func play(t *testing.T, seed int, out io.Writer) string {
 	w.carriedBytes = pick(w, 0, 0, 1, 60, 300)
 	if w.rewinding = seed%3 == 0; w.rewinding {
 		w.version, w.verbs = pick[uint8](w, 5, 6), []int{setsTimer, setsTimer, setsTimer, recur, cancelTimer, putRow}
+	}
+	if seed >= firstGlobalSeed {
+		w.global, w.version = true, lastVersion
+		w.indexLimits = program.IndexLimits{StepEntries: pick(w, 0, 2, 5), QueueBytes: pick[int64](w, 0, 0, 300)}
 	}
 	for verb := range verbs {
 		for range pick(w, 0, 1, 1, 2, 4) {
@@ -96,8 +115,13 @@ func play(t *testing.T, seed int, out io.Writer) string {
 		g.create()
 		w.groups = append(w.groups, g)
 	}
+	possible := events
+	if w.global {
+		possible = slices.Concat(events, globalEvents)
+		w.anyGroup().recordIndexes()
+	}
 	var deck []event
-	for _, e := range events {
+	for _, e := range possible {
 		times := pick(w, 0, 1, 1, 1, 2, 4)
 		if w.rewinding && slices.Contains([]string{"rewind", "end", "restore"}, e.name) {
 			times = 4
@@ -144,6 +168,9 @@ func (w *world) newBuild() build {
 	b.history, b.historyBytes = pick(w, 0, 20*time.Second, time.Hour, time.Hour), pick[int64](w, 0, 0, 1<<20, 2000)
 	if b.removeAfter = pick(w, 0, time.Minute); w.rewinding {
 		b.object, b.wrapping, b.history, b.historyBytes = true, bare, time.Hour, 0
+	}
+	if w.global && !w.oneIn(8) {
+		b.object, b.wrapping = true, bare
 	}
 	return b
 }
