@@ -81,7 +81,7 @@ func TestAScheduleKeepsTheNewestBackups(t *testing.T) {
 
 		fails = errors.New("the disk is full")
 		after(time.Hour, "after failures", "01T000500Z-a.backup", "01T011500Z-a.backup")
-		if now := s.Status(); !reports(s, "backup_failed", fails.Error()) || now.Last.Hour() != 1 || made < 3 {
+		if now := s.Status(); !reports(s, "backup_failed", fails.Error()) || now.Last.UTC().Hour() != 1 || made < 3 {
 			t.Errorf("%d attempts; %+v", made, now)
 		}
 		fails = nil
