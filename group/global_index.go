@@ -1,8 +1,6 @@
 package group
 
 import (
-	"cmp"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,16 +30,7 @@ type GlobalIndexOf[K, R any] struct {
 	where   func(R) bool // nil for all rows
 	// declared is first called when the type is in use, and all options are known.
 	declared func() *globalindex.Declared
-}
-
-// An indexSource is the table or the states that a global index covers.
-type indexSource[R any] struct {
-	typeName, table string
-	all             *globalIndexes
-	mustBeOpen      func()
-	decode          func([]byte) (R, error)
-	// schema returns the version of R, and codec.Codec.Former.
-	schema func() (version int, former map[string]string)
+	stored   *globalindex.Source[R] // set by declared
 }
 
 // globalIndexes are those of one type.
@@ -74,7 +63,7 @@ func (t *typedDefinition[S]) GlobalIndexes() []*globalindex.Declared {
 // rows, but each row that it returns has just been read from its object. See [GlobalRange.Including] to read your own writes.
 //
 // The fleet builds an index in the background once all its nodes have it. Until then, reads fail with [ErrIndexNotReady]. It builds the index again if the
-// keys change, see [GlobalIndexOf.Version]. To notice that, each node calls key with a few made-up rows when it starts, and ignores a panic.
+// keys change, see [GlobalIndexOf.Version]. To notice that, each node calls key and the migrations with a few made-up rows when it starts, and ignores a panic.
 //
 // A key, the row's own key and the name of the object have at most 1,000 bytes together when they are encoded, where an integer takes up to 16 and a
 // time up to 24. Beyond that, [Rows.Put] returns [ErrTableLimit]. Whoever may query an object may also read its rows through an index.
@@ -98,39 +87,6 @@ func GlobalStateIndex[K, S any](d *Definition[S], name string, key func(S) K) *G
 // GlobalStateMultiIndex is [GlobalStateIndex] for states that have any number of keys, with the rules and limits of a [MultiIndex].
 func GlobalStateMultiIndex[K, S any](d *Definition[S], name string, keys func(S) []K) *GlobalIndexOf[K, S] {
 	return addGlobalIndex(d.indexSource(), name, &GlobalIndexOf[K, S]{multi: keys})
-}
-
-func (t *rowType[R]) indexSource() indexSource[R] {
-	return indexSource[R]{
-		typeName: t.typeName, table: t.table.Name, all: t.global, mustBeOpen: t.mustBeOpen,
-		decode: func(b []byte) (R, error) {
-			row, _, err := t.format.Decode(b)
-			return row, err
-		},
-		schema: func() (int, map[string]string) { return t.format.Version, t.format.Codecs[t.format.Version].Former() },
-	}
-}
-
-func (d *Definition[S]) indexSource() indexSource[S] {
-	if !d.object {
-		panic(fmt.Sprintf("group: type %q: only objects have global indexes: use group.DefineObject", d.name))
-	}
-	return indexSource[S]{
-		typeName: d.name, all: &d.global, mustBeOpen: d.mustBeOpen,
-		decode: func(b []byte) (state S, err error) {
-			m := stateMachine[S]{definition: d}
-			if drift := m.LoadObject(b); drift != nil && drift.Queries != nil {
-				return state, drift.Queries
-			}
-			return *m.state, nil
-		},
-		schema: func() (int, map[string]string) {
-			if d.codec == nil {
-				return d.version, nil
-			}
-			return d.version, d.codec.Former()
-		},
-	}
 }
 
 func addGlobalIndex[K, R any](source indexSource[R], name string, x *GlobalIndexOf[K, R]) *GlobalIndexOf[K, R] {
@@ -200,6 +156,9 @@ func (x *GlobalIndexOf[K, R]) Version(n int) *GlobalIndexOf[K, R] {
 // SameKeysSince declares that the migrations after a version of the rows or states change no keys of this index. The fleet then keeps the index as it is, so a
 // deploy with such a migration interrupts no reads or writes. Give the version that the rows had when the index was last built, and keep the declaration.
 //
+// Old nodes and clients read a migrated row like the result of a query: by the names of its fields, with zero for a field that is gone. Their read fails with
+// [ErrStateMismatch] if a field has another type, or if a field of the key is gone. grouptest.Pin and fleetctl node check report such a migration.
+//
 // Call it where the index is defined. It panics if version is not positive. It returns x.
 func (x *GlobalIndexOf[K, R]) SameKeysSince(version int) *GlobalIndexOf[K, R] {
 	if x.must(nil); version < 1 {
@@ -232,10 +191,9 @@ func (x *GlobalIndexOf[K, R]) Dropped() *GlobalIndexOf[K, R] {
 }
 
 func (x *GlobalIndexOf[K, R]) declare() *globalindex.Declared {
-	d := &globalindex.Declared{Spec: x.spec, KeyFromJSON: x.keyFromJSON}
-	version, former := x.source.schema()
-	form := sha256.Sum256(fmt.Appendf(globalindex.Fingerprint(former, x.keysOf), "%d %d %s", x.version, cmp.Or(x.since, version), x.format.Shape))
-	d.Form = fmt.Sprintf("%d-%x", x.version, form[:6])
+	d := &globalindex.Declared{Spec: x.spec, KeyFromJSON: x.keyFromJSON, Multi: x.multi != nil}
+	x.stored = x.source.rows()
+	x.stored.SetForms(d, x.version, x.since, x.keysOf)
 	if o := calloption.Resolve(x.source.all.options()).OnDemand; o != nil {
 		d.Replicas, d.Require = o.Replicas, o.Require
 	}
@@ -267,7 +225,7 @@ func (x *GlobalIndexOf[K, R]) decode(b []byte) (row R, keys tables.KeySet, err e
 			err = fmt.Errorf("global index %q: its key function or a migration panics at %s (%.200s): %w", x.spec.Name, panicSite(), fmt.Sprint(p), ErrStateMismatch)
 		}
 	}()
-	if row, err = x.source.decode(b); err != nil {
+	if row, err = x.stored.Decode(b); err != nil {
 		return row, nil, err
 	}
 	return row, x.keysOf(row), nil

@@ -92,7 +92,10 @@ func (r GlobalRange[K, R]) Get(ctx context.Context, c Caller, key K) (Hit[R], bo
 		}
 		return Hit[R]{}, false, nil
 	}
-	read := r.newRead(globalindex.Lookup)
+	read, err := r.newRead(ctx, c, globalindex.Lookup)
+	if err != nil {
+		return Hit[R]{}, false, err
+	}
 	if read.Key = r.index.format.Encode(key); r.invalid == nil && !r.keys.Contains(read.Key) {
 		return Hit[R]{}, false, nil
 	}
@@ -110,7 +113,10 @@ func (r GlobalRange[K, R]) Get(ctx context.Context, c Caller, key K) (Hit[R], bo
 // spread anew. The error is [ErrInvalidArgument] if limit is not positive, if the cursor is damaged or from another index, version or direction, or if c is
 // the tx of [Atomically].
 func (r GlobalRange[K, R]) Page(ctx context.Context, c Caller, cursor string, limit int) (Page[Hit[R]], error) {
-	read := r.newRead(globalindex.Page)
+	read, err := r.newRead(ctx, c, globalindex.Page)
+	if err != nil {
+		return Page[Hit[R]]{}, err
+	}
 	read.Span = globalindex.SpanOf(r.keys, limit)
 	if err := read.Resume(cursor); err != nil {
 		r.invalid = err
@@ -148,7 +154,10 @@ func (r GlobalRange[K, R]) inPages(ctx context.Context, c Caller, size int) iter
 // CatchUp returns when the index is ready, and has all that was committed before the call. It asks each object of the type, so it is meant for tests and
 // deploys. Without a deadline in ctx, it fails if the index is not ready within the time limit of c.
 func (x *GlobalIndexOf[K, R]) CatchUp(ctx context.Context, c Caller) error {
-	read := x.newRead(globalindex.CatchUp)
+	read, err := x.newRead(ctx, c, globalindex.CatchUp)
+	if err != nil {
+		return err
+	}
 	for read.Span = new(globalindex.Span); ; {
 		_, next, err := x.read(ctx, c, read)
 		if read.Span.After = next; next == nil {
@@ -157,8 +166,9 @@ func (x *GlobalIndexOf[K, R]) CatchUp(ctx context.Context, c Caller) error {
 	}
 }
 
-func (r GlobalRange[K, R]) newRead(verb globalindex.Verb) *globalindex.Read {
-	return &globalindex.Read{Verb: verb, Type: r.index.source.typeName, Shape: r.index.declared().Shape, Including: r.including}
+func (r GlobalRange[K, R]) newRead(ctx context.Context, c Caller, verb globalindex.Verb) (*globalindex.Read, error) {
+	shape, err := r.index.shapeIn(ctx, c)
+	return &globalindex.Read{Verb: verb, Type: r.index.source.typeName, Shape: shape, Including: r.including}, err
 }
 
 // read returns the hits that have their keys in this build.
@@ -180,16 +190,9 @@ func (r GlobalRange[K, R]) read(ctx context.Context, c Caller, read *globalindex
 	if err != nil {
 		return nil, nil, err
 	}
-	hits := make([]Hit[R], 0, len(result.Hits))
-	for _, h := range result.Hits {
-		switch row, keys, err := x.decode(h.Value); {
-		case err != nil:
-			return nil, nil, indexFailure(read, Final, fmt.Errorf("object %q: %w", h.Place.Object, err))
-		case keys.Has(h.Place.Key):
-			hits = append(hits, Hit[R]{h.Place.Object, row})
-		case x.spec.Unique:
-			return nil, nil, indexFailure(read, Final, fmt.Errorf("this build gives a row of object %q another key: give the index a new Version: %w", h.Place.Object, ErrStateMismatch))
-		}
+	hits, err := x.decodeHits(ctx, c, read, result.Hits)
+	if err != nil {
+		return nil, nil, err
 	}
 	return hits, result.Next, nil
 }

@@ -34,6 +34,21 @@ func TestNodeCheck(t *testing.T) {
 	}
 }
 
+func TestNodeCheckCanAllowAnIndexOutage(t *testing.T) {
+	s := newStand(t)
+	s.node.Do(func(n *admintest.Node) {
+		n.CheckProblems = []view.Problem{{Kind: view.ProblemIndexInterrupted, Reason: "reads fail"}}
+	})
+	if code, _, errs := s.run("node", "check", "a"); code != exitUnhealthy || !strings.Contains(errs, "reads fail") || !strings.Contains(errs, "--allow-index-outage") {
+		t.Errorf("exit %d, %q", code, errs)
+	}
+	s.ok("node", "check", "a", "--allow-index-outage")
+	s.node.Do(func(n *admintest.Node) { n.AtRisk = []view.GroupAtRisk{{Group: "orders"}} })
+	if code, _, _ := s.run("node", "check", "a", "--allow-index-outage"); code != exitUnhealthy {
+		t.Errorf("with a group at risk: exit %d", code)
+	}
+}
+
 func TestNodeWait(t *testing.T) {
 	t.Parallel()
 	s := newStand(t)

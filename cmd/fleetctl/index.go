@@ -55,7 +55,7 @@ func newIndexList(a *app) *cobra.Command {
 func indexNote(x *view.GlobalIndex) string {
 	notes := []string{
 		textIf(x.Total > 0, fmt.Sprintf("%d of %s done", x.Done, plural(x.Total, "object"))),
-		textIf(x.Waits != "", "waits for: "+x.Waits),
+		textIf(x.Waits != "", textIf(x.State != view.IndexInterrupted, "waits for: ")+x.Waits),
 		textIf(x.Duplicates > 0, plural(x.Duplicates, "key")+" in several rows"),
 		textIf(x.Entries < 0, "a shard does not answer"),
 		textIf(len(x.Lacking) > 0, "not in the build of "+firstOf(x.Lacking, 5)),

@@ -16,13 +16,16 @@ import (
 )
 
 func newNodeCheck(a *app) *cobra.Command {
-	return &cobra.Command{
+	var allowOutage bool
+	cmd := &cobra.Command{
 		Use:   "check NODE",
 		Short: "Check whether a node can be stopped safely; the exit code is 5 if not",
 		Long: "check lists the groups, including the catalog, that would lose their quorum if you stopped the node\n" +
 			"now. It also lists groups that only the application version on this node can serve, and\n" +
 			"certificates that would keep the node from reconnecting. The result depends on which nodes and\n" +
-			"links work at this moment.",
+			"links work at this moment.\n\n" +
+			"Once one node runs an application version that interrupts a global index, check fails for the\n" +
+			"nodes that the deploy has not reached. To finish such a deploy, pass --allow-index-outage.",
 		Args:              arguments("NODE"),
 		ValidArgsFunction: a.completeNodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -30,9 +33,15 @@ func newNodeCheck(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if allowOutage {
+				c.Problems = slices.DeleteFunc(c.Problems, func(p view.Problem) bool { return p.Kind == view.ProblemIndexInterrupted })
+				c.Critical = c.AtRisk > 0 || len(c.Problems) > 0
+			}
 			err = a.printCheck(&c)
 			if len(c.Problems) > 0 && c.Problems[0].Kind == view.ProblemIsolated {
 				err = failure(c.Problems[0].Reason, c.Problems[0].Remedy, httpapi.KindUnhealthy)
+			} else if len(c.Problems) > 0 && c.Problems[0].Kind == view.ProblemIndexInterrupted {
+				err = failure(c.Problems[0].Reason, c.Problems[0].Remedy+". To go on anyway, pass --allow-index-outage", httpapi.KindUnhealthy)
 			} else if len(c.Problems) > 0 {
 				err = failure(fmt.Sprintf("node %s could not reconnect after a restart: %s", c.Node, c.Problems[0].Reason), c.Problems[0].Remedy, httpapi.KindUnhealthy)
 			} else if c.Critical {
@@ -42,6 +51,8 @@ func newNodeCheck(a *app) *cobra.Command {
 			return err
 		},
 	}
+	cmd.Flags().BoolVar(&allowOutage, "allow-index-outage", false, "pass even if the deploy interrupts a global index")
+	return cmd
 }
 
 func (a *app) printCheck(c *view.NodeCheck) error {

@@ -109,10 +109,22 @@ func (p *poster) ReadIndex(_ context.Context, r *globalindex.Read) (globalindex.
 	return readIndex((*Fleet)(p).all(), r)
 }
 
+func describeIndex(typ group.Type, name string) (result globalindex.Result) {
+	for _, d := range globalindex.Of(typedef.Of(typ)) {
+		if d.Name == name {
+			result.Written = &globalindex.Written{Form: d.Form, Rows: d.Rows}
+		}
+	}
+	return result
+}
+
 func readIndex(groups []*Group, r *globalindex.Read) (result globalindex.Result, err error) {
 	for _, g := range groups {
 		if g.typ.TypeName() != r.Type || r.Verb == globalindex.CatchUp {
 			continue
+		}
+		if r.Verb == globalindex.Describe {
+			return describeIndex(g.typ, r.Shape.Name), nil
 		}
 		g.mu.Lock()
 		hits, failure := g.indexedRows(r.Shape)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,17 +15,19 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
-// Pin compares what a type stores with a file: the fields of its state, its tables and streams, and its commands and effects with their arguments. The test fails on a
-// change that would lose data or stop groups, and says what to do:
+// Pin compares what a type stores with a file: the fields of its state, its tables, streams and global indexes, and its commands and effects with their arguments. The test fails on a
+// change that would lose data, stop groups or interrupt a global index, and says what to do:
 //
 //	func TestRoomsCanBeDeployed(t *testing.T) { grouptest.Pin(t, rooms, "testdata/room.pin") }
 //
 // Pin creates the file, and adds what is new. Commit it. To accept a change, for example of something that was never deployed, delete its lines.
 // To notice a changed key function of a table or index, Pin calls it with a few made-up rows, and records their keys. A panic is ignored there.
+// A new Version of a global index passes, although its reads fail until it is rebuilt.
 // Pin does not see inside a [group.Snapshotter] or a type that encodes itself, and it does not see what commands do.
 func Pin(t testing.TB, typ group.Type, file string) {
 	t.Helper()
@@ -34,35 +35,44 @@ func Pin(t testing.TB, typ group.Type, file string) {
 	if !ok {
 		t.Fatalf("grouptest: type %q has raw machines, whose fields cannot be pinned", typ.TypeName())
 	}
-	schema := machine.Schema()
+	schema, indexes := machine.Schema(), globalindex.Of(typedef.Of(typ))
 	pins, err := readPins(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("grouptest: %v", err)
 	}
 	var broken []pin
 	for _, p := range pins {
-		if problem := p.check(schema); problem != "" && !slices.ContainsFunc(broken, p.isInside) {
+		if problem := p.check(schema, indexes); problem != "" && !slices.ContainsFunc(broken, p.isInside) {
 			broken = append(broken, p)
 			t.Errorf("%s:%d: type %q: %s", file, p.line, typ.TypeName(), problem)
 		}
 	}
-	all := make(map[string]bool) // old lines stay: groups that are seldom used keep what older builds stored
-	for _, p := range pins {
-		all[p.String()] = true
-	}
-	had := len(all)
-	for _, p := range append(pinsOf(schema), keyPins(schema.Tables, pins)...) {
-		all[p.String()] = true
-	}
-	if len(broken) > 0 || len(all) == had && err == nil {
+	had := linesOf(pins)
+	// Old lines stay: groups that are seldom used keep what older builds stored.
+	stored := slices.Concat(slices.DeleteFunc(slices.Clone(pins), pin.isGlobal), pinsOf(schema), keyPins(schema.Tables, pins))
+	all := linesOf(append(globalPins(indexes, pins), stored...))
+	if len(broken) > 0 || slices.Equal(all, had) && err == nil {
 		return
 	}
 	text := fmt.Sprintf("# What builds of type %q have stored. grouptest.Pin checks and extends this file.\n", typ.TypeName())
-	text += strings.Join(slices.Sorted(maps.Keys(all)), "\n") + "\n"
+	text += strings.Join(all, "\n") + "\n"
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o777), os.WriteFile(file, []byte(text), 0o666)); err != nil {
+		if slices.Equal(linesOf(stored), had) { // a read-only file from before global indexes were pinned
+			t.Logf("the global indexes of type %q cannot be pinned: %v", typ.TypeName(), err)
+			return
+		}
 		t.Fatalf("grouptest: type %q has new fields or operations, and they cannot be pinned: %v", typ.TypeName(), err)
 	}
-	t.Logf("%s has %d new lines: commit it", file, len(all)-had)
+	t.Logf("%s has changed: commit it", file)
+}
+
+// linesOf returns the distinct lines of pins, in order.
+func linesOf(pins []pin) (lines []string) {
+	for _, p := range pins {
+		lines = append(lines, p.String())
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines)
 }
 
 // A pin is one field that a build has stored.
@@ -78,7 +88,7 @@ func (p pin) isInside(outer pin) bool {
 	return p.owner == outer.owner && p.name == outer.name && (outer.path == "" || p.owner == "key" || p.owner == "index" || strings.HasPrefix(p.path+".", outer.path+"."))
 }
 
-var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer|key|index)\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
+var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer|key|index|global)\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
 
 func readPins(file string) ([]pin, error) {
 	text, err := textfile.Read(file)
@@ -128,7 +138,7 @@ func pinsOf(s typedef.Schema) (pins []pin) {
 const ownShape = "Snapshotter"
 
 // check returns why a type cannot read what the pin stands for, and what to do. It returns "" if it can.
-func (p pin) check(s typedef.Schema) string {
+func (p pin) check(s typedef.Schema, indexes []*globalindex.Declared) string {
 	what, c, known := fmt.Sprintf("the argument of %s %q", p.owner, p.name), s.Commands[p.name], false
 	switch p.owner {
 	case "state":
@@ -141,6 +151,8 @@ func (p pin) check(s typedef.Schema) string {
 		return p.checkTable(s.Tables)
 	case "key", "index":
 		return p.checkKey(s.Tables)
+	case globalOwner:
+		return p.checkGlobal(indexes)
 	case "effect":
 		c = s.Effects[p.name]
 	}

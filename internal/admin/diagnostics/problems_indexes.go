@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 )
@@ -51,6 +52,8 @@ func (in *Inspector) problemsOfIndex(x *view.GlobalIndex) (out []view.Problem) {
 	case x.Unique && x.State != view.IndexDropping && len(x.Declared)+len(x.Differing) == 0 && trouble.Abandoned:
 		add("global_index_unknown", time.Time{}, "no node has the unique global index in its build, so the rows that it covers cannot be changed",
 			"deploy a build that has the index, or give up its guarantee: ", "fleetctl index drop "+which)
+	case x.State == view.IndexInterrupted:
+		out = append(out, in.interruptions(func(i *indexes.Interruption) bool { return i.Type == x.Type && i.Index == x.Name })...)
 	case !trouble.Split.IsZero() && now.Sub(trouble.Split) > deployTime:
 		var parts []string
 		for _, part := range []struct {
@@ -63,6 +66,19 @@ func (in *Inspector) problemsOfIndex(x *view.GlobalIndex) (out []view.Problem) {
 		}
 		add("global_index_differs", trouble.Split, fmt.Sprintf("builds have differed about the global index for over %s: it is %s", span(deployTime), strings.Join(parts, "; ")),
 			"finish the deploy or roll it back, since the fleet adds, changes or drops an index only when all nodes agree; see ", "fleetctl index ls")
+	}
+	return out
+}
+
+// interruptions returns a problem for each selected index that the builds keep from serving.
+func (in *Inspector) interruptions(selects func(*indexes.Interruption) bool) (out []view.Problem) {
+	for _, i := range in.Indexes.Interruptions() {
+		if selects(&i) {
+			out = append(out, view.Problem{
+				Kind: view.ProblemIndexInterrupted, Thing: i.Type + "/" + i.Index, Remedy: i.Remedy,
+				Reason: fmt.Sprintf("global index %q of type %q cannot serve all calls: %s", i.Index, i.Type, i.Reason),
+			})
+		}
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
@@ -16,12 +17,15 @@ import (
 type poll struct {
 	typeName, name string
 	specs          []globalindex.Spec // one for each node that has the index
-	lacking        int                // nodes that have the type without it
-	unknown        int                // nodes that have published nothing, or too little
-	opaque         bool               // one of them has done the latter
+	nodes          []ident.NodeID     // that have published the specs
+	recorded       globalindex.Written
+	lacking        int  // nodes that have the type without it
+	unknown        int  // nodes that have published nothing, or too little
+	opaque         bool // one of them has done the latter
 }
 
-func pollOf(c *catalog.Machine, typeName, name string) poll {
+// pollOf gives a spec the recorded shape if it computes the same keys. records may be nil.
+func pollOf(c *catalog.Machine, records *globalindex.Records, typeName, name string) poll {
 	p := poll{typeName: typeName, name: name}
 	for _, n := range c.Nodes() {
 		switch {
@@ -31,10 +35,20 @@ func pollOf(c *catalog.Machine, typeName, name string) poll {
 		case n.Build.Type(typeName) != nil:
 			specs := globalindex.Published(n.Build.Type(typeName))
 			if i := slices.IndexFunc(specs, func(s globalindex.Spec) bool { return s.Name == name }); i >= 0 {
-				p.specs = append(p.specs, specs[i])
+				p.specs, p.nodes = append(p.specs, specs[i]), append(p.nodes, n.ID)
 			} else {
 				p.lacking++
 			}
+		}
+	}
+	if records == nil {
+		return p
+	}
+	p.recorded = records.Written(typeName, name)
+	x := records.Find(typeName, name)
+	for i := range p.specs {
+		if x != nil && p.specs[i].Computes(x.Shape) {
+			p.specs[i].Shape = x.Shape
 		}
 	}
 	return p
@@ -72,7 +86,7 @@ func (p *poll) specOf(x *globalindex.Index) *globalindex.Spec {
 // expected reports whether the fleet is going to record an index, as far as the nodes have published their builds.
 // A node of release 5 holds back the cluster version even while it is drained, and a build that is too large never publishes its indexes.
 func (s *Service) expected(c *catalog.Machine, typeName string, shape globalindex.Shape) bool {
-	p, v := pollOf(c, typeName, shape.Name), s.Router.Versions
+	p, v := pollOf(c, nil, typeName, shape.Name), s.Router.Versions
 	return p.allows(shape) && !p.opaque && (v.FleetHas(feature.GlobalIndexes) || !v.FleetHas(feature.History))
 }
 

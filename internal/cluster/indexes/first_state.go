@@ -93,7 +93,7 @@ func (s *Service) mayConflict(ctx context.Context, of globalindex.Shifts) bool {
 // shiftsOf returns the keys of a first state in the fleet's unique indexes. Unless it is strict, it leaves out those that this build cannot compute.
 func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.UniqueKeys, strict bool) (all []globalindex.Shifts, err error) {
 	for _, shape := range s.UniqueShapes()[typeName] {
-		i := slices.IndexFunc(keys, func(k *rsm.UniqueKeys) bool { return k.Shape == shape })
+		i := slices.IndexFunc(keys, func(k *rsm.UniqueKeys) bool { return k.Computes(shape) })
 		if i < 0 {
 			err = fmt.Errorf("the build of this node lacks the unique global index %q, or computes other keys: finish the deploy: %w: %w", shape.Name, group.ErrStateMismatch, catalog.ErrRefused)
 			continue

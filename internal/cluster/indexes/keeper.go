@@ -147,11 +147,13 @@ func (k *keeper) run(ctx context.Context) {
 		}
 		c, records := k.Catalog.Load(), k.Catalog.Indexes()
 		if err == nil && c != nil && records != nil {
-			x, p := records.Find(k.typeName, k.index), pollOf(c, k.typeName, k.index)
+			x, p := records.Find(k.typeName, k.index), pollOf(c, records, k.typeName, k.index)
+			unrecorded := k.recordWritten(ctx, p.recorded, p.writers().written(x))
 			if (x == nil || x.Dropped) && len(p.specs) == 0 {
 				return
 			}
 			worked, err = k.advance(ctx, c, x, &p)
+			err = cmp.Or(err, unrecorded)
 			k.noteTrouble(x, &p, err)
 		}
 		pause := lookEvery
@@ -195,6 +197,9 @@ func (k *keeper) advance(ctx context.Context, c *catalog.Machine, x *globalindex
 		next := x.Clone()
 		next.Seen = seen
 		return true, k.record(ctx, x, next)
+	}
+	if l := x.At(globalindex.Ready); l != nil && (err != nil) != (l.Waits != "") {
+		return true, k.noteWaits(ctx, target{x, l}, err)
 	}
 	if l := x.At(globalindex.Building); l != nil {
 		return true, k.build(ctx, target{x, l})

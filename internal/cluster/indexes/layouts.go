@@ -35,7 +35,7 @@ func (k *keeper) addLayout(ctx context.Context, c *catalog.Machine, old, next *g
 	}
 	limited, cancel := k.Exec.WithTimeout(ctx, orphanAge/2)
 	defer cancel()
-	how := &calloption.OnDemand{Replicas: cmp.Or(spec.Replicas, 3), Require: spec.Require, MaxGroups: catalog.MaxGroups, MaxLingering: catalog.MaxGroups}
+	how := &calloption.OnDemand{Replicas: replicasOf(spec), Require: spec.Require, MaxGroups: catalog.MaxGroups, MaxLingering: catalog.MaxGroups}
 	err := k.Exec.Each(l.Shards, 64, func(n int) error {
 		_, err := k.Control.Groups.Create(limited, next.ShardName(&l, n), globalindex.ShardType, how)
 		return err
@@ -117,8 +117,7 @@ func (k *keeper) build(ctx context.Context, t target) error {
 		err = errors.New("objects are being restored or recovered")
 	}
 	if err != nil {
-		waits := strconv.QuoteToASCII(quote.Shorten(err.Error(), 300))
-		return errors.Join(err, k.change(ctx, t, func(_ *globalindex.Index, l *globalindex.Layout) { l.Waits = waits[1 : len(waits)-1] }))
+		return k.noteWaits(ctx, t, err)
 	}
 	if len(names) == 0 {
 		return k.finish(ctx, t)
@@ -127,6 +126,16 @@ func (k *keeper) build(ctx context.Context, t target) error {
 		l.Cursor, l.Done, l.Waits = names[len(names)-1], l.Done+len(names), ""
 		l.Total = max(l.Total, l.Done)
 	})
+}
+
+// noteWaits records why a layout lacks rows, or that nothing is in its way if failure is nil. Its result includes the failure.
+func (k *keeper) noteWaits(ctx context.Context, t target, failure error) error {
+	var waits string
+	if failure != nil {
+		quoted := strconv.QuoteToASCII(quote.Shorten(failure.Error(), 300))
+		waits = quoted[1 : len(quoted)-1]
+	}
+	return errors.Join(failure, k.change(ctx, t, func(_ *globalindex.Index, l *globalindex.Layout) { l.Waits = waits }))
 }
 
 // finish lets readers use a layout that has all rows, unless the index has never been free of duplicates. It retires the older layouts.
@@ -156,6 +165,9 @@ func (k *keeper) finish(ctx context.Context, t target) error {
 	})
 	if err == nil && stage == globalindex.Ready {
 		k.event("index_ready", t.Index, "")
+	}
+	if err == nil && (t.Repair || !t.Unique) {
+		return k.forgetWritten(ctx)
 	}
 	return err
 }

@@ -29,7 +29,7 @@ func (s *Service) named(ctx context.Context, typeName, index string) (*catalog.M
 	if x != nil && !x.Dropped {
 		return c, x, nil
 	}
-	if _, declared := describe(c, name{typeName, index}, x); declared {
+	if _, declared := describe(c, records, name{typeName, index}, x); declared {
 		return nil, nil, notReady("the fleet builds it once the builds of all nodes have it")
 	}
 	return nil, nil, ErrNoIndex
@@ -60,7 +60,7 @@ func (s *Service) amend(ctx context.Context, typeName, index string, edit func(*
 		if err != nil {
 			return err
 		}
-		p := pollOf(c, typeName, index)
+		p := pollOf(c, s.Catalog.Indexes(), typeName, index)
 		next, err := edit(x, &p)
 		if err == nil {
 			err = s.record(ctx, x, next)
@@ -127,7 +127,7 @@ func (s *Service) Await(ctx context.Context, typeName, index string) error {
 	for {
 		c, x, err := s.named(ctx, typeName, index)
 		if err == nil {
-			v, _ := describe(c, name{typeName, index}, x)
+			v, _ := describe(c, s.Catalog.Indexes(), name{typeName, index}, x)
 			if err = notReady("its state is " + v.State); v.State == view.IndexReady {
 				if err = s.eachObjects(ctx, typeName, func(names []string) error { return s.sendAll(ctx, name{typeName, index}, names, asReader) }); err == nil {
 					return nil

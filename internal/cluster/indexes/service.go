@@ -10,6 +10,7 @@
 //	forget.go      what an erase needs
 //	duplicates.go  keys that several rows have
 //	keeper.go      what the catalog's leader does; declare.go follows the builds, and layouts.go builds and removes layouts
+//	written.go     which rows builds have written, for older readers; interruption.go tells when builds keep an index from serving
 //	status.go      the state of indexes, for operators; show.go has their keys and rows, and trouble.go what goes wrong
 //	operate.go     rebuilding, dropping and awaiting an index; verify.go compares it with its rows
 package indexes
@@ -231,6 +232,8 @@ func (s *Service) Read(ctx context.Context, r *globalindex.Read) (result globali
 		result.Hits, err = s.lookUp(ctx, r)
 	case globalindex.Page:
 		result, err = s.page(ctx, r)
+	case globalindex.Describe:
+		result.Written, err = s.describeRows(ctx, r)
 	default:
 		result.Next, err = s.catchUp(ctx, r)
 	}

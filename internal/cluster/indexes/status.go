@@ -18,7 +18,7 @@ func (s *Service) Describe() (all []view.GlobalIndex) {
 		return nil
 	}
 	for _, n := range namesIn(c, records) {
-		if v, exists := describe(c, n, records.Find(n.typeName, n.index)); exists {
+		if v, exists := describe(c, records, n, records.Find(n.typeName, n.index)); exists {
 			all = append(all, v)
 		}
 	}
@@ -26,15 +26,20 @@ func (s *Service) Describe() (all []view.GlobalIndex) {
 }
 
 // describe returns false for an index that builds declare only as dropped, once it is gone. x may be nil.
-func describe(c *catalog.Machine, n name, x *globalindex.Index) (v view.GlobalIndex, exists bool) {
+func describe(c *catalog.Machine, records *globalindex.Records, n name, x *globalindex.Index) (v view.GlobalIndex, exists bool) {
 	v = view.GlobalIndex{Type: n.typeName, Name: n.index, State: view.IndexWaiting}
-	p := pollOf(c, n.typeName, n.index)
+	p := pollOf(c, records, n.typeName, n.index)
 	wanted := slices.IndexFunc(p.specs, func(s globalindex.Spec) bool { return !s.Dropped })
 	var shape globalindex.Shape
 	switch {
 	case x != nil && !x.Dropped:
 		shape = x.Shape
-		describeRecord(&v, x)
+		describeRecord(&v, retireLost(c, x))
+		if i := p.interruption(x); i != nil && i.Begun {
+			v.State, v.Waits = view.IndexInterrupted, i.Reason
+		} else if v.State == view.IndexReady && (p.drops(x) || !x.Unique && p.lacking > 0) { // a leader that lacks it sends no changes
+			v.State = view.IndexWaiting
+		}
 	case wanted < 0:
 		return v, false
 	default:
@@ -50,7 +55,7 @@ func describe(c *catalog.Machine, n name, x *globalindex.Index) (v view.GlobalIn
 		specs, list := globalindex.Published(node.Build.Type(n.typeName)), &v.Differing
 		if i := slices.IndexFunc(specs, func(s globalindex.Spec) bool { return s.Name == n.index && !s.Dropped }); i < 0 {
 			list = &v.Lacking
-		} else if specs[i].Shape == shape {
+		} else if specs[i].Computes(shape) {
 			list = &v.Declared
 		}
 		*list = append(*list, names.Of(node.ID))

@@ -103,12 +103,15 @@ func (v Voters) Serves(t *Type, s Stored, operations []string) bool {
 // EditOperation names the command of package edit. Every type has it, and none lists it.
 const EditOperation = "(edit)"
 
+// IndexOperation names the queries of global indexes. Every type has it too.
+const IndexOperation = "(global index)"
+
 // Has reports whether the type lists all these operations, and whether one of them is a command.
 func (t *Type) Has(operations []string) (all, writes bool) {
 	for _, name := range operations {
 		_, command := slices.BinarySearch(t.Commands, name)
 		command = command || name == EditOperation
-		if _, query := slices.BinarySearch(t.Queries, name); !command && !query {
+		if _, query := slices.BinarySearch(t.Queries, name); !command && !query && name != IndexOperation {
 			return false, false
 		}
 		writes = writes || command

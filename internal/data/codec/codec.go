@@ -26,6 +26,7 @@ const maxNesting = 500
 
 // A Codec encodes and decodes the values of one Go type. It is safe for concurrent use.
 type Codec struct {
+	typ     reflect.Type
 	layout  *layout
 	foreign bool
 	lends   bool

@@ -2,6 +2,7 @@
 // between callers, nodes and objects. The package is pure. The design is in internal/cluster/indexes/DESIGN.md.
 //
 //	declared.go     what a build declares and publishes; fingerprint.go tells key functions apart
+//	forms.go        which forms of earlier builds a build can serve; newer.go reads the rows of later builds
 //	record.go       what the catalog records, and the part of it that objects follow
 //	entry.go        entries, and the stamps that order their changes
 //	claims.go       the keys that an evaluation takes, and the verdicts on them
@@ -29,7 +30,7 @@ const (
 )
 
 // Reserved is the name of the operation, the effect and the group under which the work of global indexes travels.
-const Reserved = "(global index)"
+const Reserved = appversion.IndexOperation
 
 // A Shape has all that decides the entries of an index. Builds with equal shapes compute the same keys.
 type Shape struct {
@@ -48,6 +49,12 @@ type Spec struct {
 	// The shards are placed like the objects of the type.
 	Replicas int               `json:"replicas,omitempty"`
 	Require  map[string]string `json:"require,omitempty"`
+
+	// Same are the forms of earlier builds that have the same keys. Keeps are those with the same key function, but from
+	// before a migration for which the program has not promised that.
+	Same  []string `json:"same,omitempty"`
+	Keeps []string `json:"keeps,omitempty"`
+	Rows  RowForm  `json:"rows,omitzero"`
 }
 
 // A Declared is an index as this build has it. Its functions run code of the program.
@@ -55,8 +62,15 @@ type Declared struct {
 	Spec
 	// KeysOf returns the keys of an encoded row or state. It does not panic.
 	KeysOf func(row []byte) (tables.KeySet, error)
+	// StoredKeysOf is KeysOf without migrations. It returns false if the fields of the row do not fit this build.
+	StoredKeysOf func(row []byte) (tables.KeySet, bool)
 	// KeyFromJSON is for operators.
 	KeyFromJSON func(text []byte) ([]byte, error)
+
+	Version int
+	Multi   bool           // a row can have several keys
+	Rekeys  []int          // the versions whose migrations change the keys of made-up rows
+	BuiltAt map[string]int // the version of the rows that each known form stands for
 }
 
 // Of returns the indexes of a type in this build. d may be nil.
@@ -67,9 +81,9 @@ func Of(d typedef.Definition) []*Declared {
 	return nil
 }
 
-// Find returns the index that has a shape, or nil.
+// Find returns the index that computes the keys of a shape, or nil.
 func Find(all []*Declared, s Shape) *Declared {
-	if i := slices.IndexFunc(all, func(d *Declared) bool { return d.Shape == s }); i >= 0 {
+	if i := slices.IndexFunc(all, func(d *Declared) bool { return d.Computes(s) }); i >= 0 {
 		return all[i]
 	}
 	return nil
@@ -83,6 +97,9 @@ func Marks(all []*Declared) (marks []string) {
 	for _, d := range all {
 		spec, _ := json.Marshal(d.Spec) // it has only texts and numbers
 		marks = append(marks, specMark+string(spec), appversion.TableMark(d.source(), d.mark()))
+		for _, form := range d.Same {
+			marks = append(marks, appversion.TableMark(d.source(), Shape{Name: d.Name, Form: form}.mark()))
+		}
 		if state := appversion.TableMark(d.source(), ""); d.Table == "" && !slices.Contains(marks, state) {
 			marks = append(marks, state)
 		}
@@ -114,6 +131,11 @@ func (s Shape) source() string {
 		return "(state)"
 	}
 	return s.Table
+}
+
+// ErrNoKeys returns the error of a build that cannot index existing rows. It makes the leader hand over to a build that can.
+func (s Shape) ErrNoKeys() error {
+	return tables.Lacks(s.source(), s.mark(), fmt.Sprintf("global index %q: the build of the object's leader lacks it, or computes other keys: finish the deploy", s.Name))
 }
 
 // ErrLacking returns the error of a build that cannot change the rows of a unique index. It makes the leader hand over to a build that can.

@@ -26,6 +26,26 @@ var sampleTexts = [...]string{
 
 // Fingerprint returns a hash of the keys of made-up rows. former is codec.Codec.Former of R, so that a renamed field keeps its values.
 func Fingerprint[R any](former map[string]string, keysOf func(R) tables.KeySet) []byte {
+	return hashKeys(func(n int) tables.KeySet { return keysOf(*newSample(reflect.TypeFor[R](), former, n).(*R)) })
+}
+
+func hashKeys(keysOf func(sample int) tables.KeySet) []byte {
+	sum := sha256.New()
+	for n := range samples {
+		func() {
+			defer func() {
+				if recover() != nil { // a function may rely on what the commands have checked
+					fmt.Fprint(sum, "panic")
+				}
+			}()
+			fmt.Fprintf(sum, "%x;", [][]byte(keysOf(n)))
+		}()
+	}
+	return sum.Sum(nil)
+}
+
+// newSample returns a pointer to a made-up row.
+func newSample(t reflect.Type, former map[string]string, n int) any {
 	oldNames := make(map[string]string)
 	for path, today := range former {
 		old := lastName(path)
@@ -33,20 +53,9 @@ func Fingerprint[R any](former map[string]string, keysOf func(R) tables.KeySet) 
 			oldNames["."+today] = old
 		}
 	}
-	sum := sha256.New()
-	for n := range samples {
-		var row R
-		sampler{oldNames: oldNames, number: n}.fill(reflect.ValueOf(&row).Elem(), "", 0)
-		func() {
-			defer func() {
-				if recover() != nil { // a function may rely on what the commands have checked
-					fmt.Fprint(sum, "panic")
-				}
-			}()
-			fmt.Fprintf(sum, "%x;", [][]byte(keysOf(row)))
-		}()
-	}
-	return sum.Sum(nil)
+	row := reflect.New(t)
+	sampler{oldNames: oldNames, number: n}.fill(row.Elem(), "", 0)
+	return row.Interface()
 }
 
 func lastName(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }

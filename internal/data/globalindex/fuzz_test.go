@@ -13,7 +13,7 @@ func FuzzDecodeRead(f *testing.F) {
 	for _, r := range []Read{
 		{Verb: Lookup, Type: "club", Shape: Shape{Name: "email", Unique: true}, Key: []byte("ann"), Skip: []string{"a"}},
 		{Verb: Page, Span: &Span{Low: []byte{1}, After: &Place{Object: "a"}, Limit: 5}, Including: []string{"b"}, Prefix: "acme/"},
-		{Verb: CatchUp, Span: new(Span)}, {Verb: Page}, {Verb: 9},
+		{Verb: CatchUp, Span: new(Span)}, {Verb: Page}, {Verb: Describe, Fresh: true}, {Verb: 9},
 	} {
 		f.Add(r.Query())
 	}
@@ -26,7 +26,7 @@ func FuzzDecodeRead(f *testing.F) {
 			return
 		}
 		again, err := DecodeRead(r.Query())
-		if err != nil || !bytes.Equal(again.Query(), r.Query()) || r.Verb != Lookup && r.Span == nil {
+		if err != nil || !bytes.Equal(again.Query(), r.Query()) || r.Verb != Lookup && r.Verb != Describe && r.Span == nil {
 			t.Fatalf("%+v becomes %+v, %v", r, again, err)
 		}
 	})
@@ -50,6 +50,19 @@ func FuzzResume(f *testing.F) {
 			t.Fatalf("it goes on after %v", r.Span.After)
 		case err == nil && cursor != "" && page(true).Resume(cursor) == nil:
 			t.Fatal("it serves both directions")
+		}
+	})
+}
+
+// The keeper changes this setting by comparing its text, and release 6 must not take it for an index.
+func FuzzReadWritten(f *testing.F) {
+	f.Add(Written{"1-ab", RowForm{Version: 3, ReadBy: 2, Former: map[string]string{"Mail": "Email", "Draft": ""}}}.Setting())
+	f.Add(writtenFormat + "{")
+	f.Fuzz(func(t *testing.T, setting string) {
+		w, _ := readWritten(setting)
+		records := ReadRecords(1, map[string]string{WrittenKey("club", "email"): w.Setting()})
+		if again := records.Written("club", "email"); again.Setting() != w.Setting() || len(records.All) > 0 {
+			t.Fatalf("%+v becomes %+v and %v", w, again, records.All)
 		}
 	})
 }

@@ -28,6 +28,8 @@ const (
 	Page
 	// CatchUp brings the index up to date for some objects after the one in Span.After.
 	CatchUp
+	// Describe returns the Written of the index with the name in Shape. Release 6 rejects it.
+	Describe
 )
 
 // A Read is what a caller asks of an index. It travels as a query to the group Reserved, and the node that gets it answers.
@@ -41,6 +43,8 @@ type Read struct {
 	Skip      []string `msgpack:"x,omitempty"` // objects that a Lookup ignores
 	// Prefix hides all objects whose names do not begin with it. A node sets it for the token of a client.
 	Prefix string `msgpack:"p,omitempty"`
+	// Fresh makes the node catch up with the catalog before it answers a Describe.
+	Fresh bool `msgpack:"f,omitempty"`
 }
 
 // A Span is a part of an index.
@@ -76,7 +80,8 @@ type Result struct {
 	Hits []Hit  `msgpack:"h"`
 	Next *Place `msgpack:"n,omitempty"` // nil if nothing follows
 	// NotReady says why the index cannot answer. Its text names no object.
-	NotReady string `msgpack:"e,omitempty"`
+	NotReady string   `msgpack:"e,omitempty"`
+	Written  *Written `msgpack:"w,omitempty"`
 }
 
 // A Hit is a row that an index has found.
@@ -117,7 +122,7 @@ func DecodeRead(query []byte) (*Read, error) {
 // Check returns an error for a read that is past a limit, or that no program makes.
 func (r *Read) Check() error {
 	switch {
-	case r.Verb > CatchUp, r.Verb == Lookup && !r.Shape.Unique, r.Verb != Lookup && r.Span == nil, len(r.Skip) > typedef.MaxGroups:
+	case r.Verb > Describe, r.Verb == Lookup && !r.Shape.Unique, (r.Verb == Page || r.Verb == CatchUp) && r.Span == nil, len(r.Skip) > typedef.MaxGroups:
 		return fmt.Errorf("%w: this is not a read of a global index", tables.ErrInvalid)
 	case r.Verb == Page && r.Span.Limit < 1:
 		return fmt.Errorf("global index %q: %w: a page of %d rows: ask for at least one", r.Shape.Name, tables.ErrInvalid, r.Span.Limit)

@@ -59,7 +59,7 @@ type Layout struct {
 	Cursor string `json:"cursor,omitempty"` // the last object that is indexed
 	Done   int    `json:"done,omitempty"`
 	Total  int    `json:"total,omitempty"`
-	Waits  string `json:"waits,omitempty"` // the last failure
+	Waits  string `json:"waits,omitempty"` // the last failure. A Ready layout has one while restored objects cannot be indexed
 }
 
 // A Stage says how far a layout is. It only moves forward.
@@ -127,14 +127,17 @@ type Records struct {
 	All      []*Index // by type and name, with the dropped ones
 	policies map[string]*Policy
 	none     *Policy
+	written  map[string]Written // by WrittenKey
 }
 
 // ReadRecords returns the indexes among the settings of a catalog.
 func ReadRecords(catalog ident.GroupID, settings map[string]string) *Records {
-	r := &Records{policies: make(map[string]*Policy), none: NewPolicy(Version{Catalog: catalog}, nil)}
+	r := &Records{policies: make(map[string]*Policy), written: make(map[string]Written), none: NewPolicy(Version{Catalog: catalog}, nil)}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if x := new(Index); strings.HasPrefix(key, settingPrefix) && json.Unmarshal([]byte(settings[key]), x) == nil {
 			r.All = append(r.All, x)
+		} else if w, ok := readWritten(settings[key]); ok {
+			r.written[key] = w
 		}
 	}
 	slices.SortFunc(r.All, func(a, b *Index) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name)) })

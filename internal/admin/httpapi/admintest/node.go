@@ -49,6 +49,8 @@ type Node struct {
 	Drains []view.DrainProgress
 	// AtRisk are the groups in the answer to Check, for every node.
 	AtRisk []view.GroupAtRisk
+	// CheckProblems are the problems in that answer.
+	CheckProblems []view.Problem
 	// NotReady are the groups in the answer to NodeDetail, for every node.
 	NotReady []view.NotReady
 	// Fail maps the name of a method or question to the error that it returns. "*" stands

@@ -2,6 +2,7 @@ package indexing
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
@@ -40,6 +41,9 @@ func (v *view) fetch(only string) (globalindex.Batch, error) {
 		}
 	}
 	if failure != nil && len(b.Done.Queue) == 0 && b.Done.Pass == nil && !b.Waits { // otherwise the other indexes go on
+		if only == "" { // no reader waits, so this is no reason to hand the object to another build
+			failure = errors.New(failure.Error())
+		}
 		return globalindex.Batch{}, failure
 	}
 	return b.Batch, nil

@@ -64,7 +64,7 @@ func keysOf(d *globalindex.Declared, row []byte) (tables.KeySet, error) {
 
 // reindex follows a change for one index.
 func (s *Stage) reindex(x *globalindex.Kept, c *tables.Change) error {
-	d := globalindex.Find(s.declared, x.Shape)
+	d := s.maintainer(x.Shape)
 	if d == nil && x.Unique && !c.Rewinds {
 		return x.ErrLacking()
 	} else if d == nil {
@@ -78,6 +78,8 @@ func (s *Stage) reindex(x *globalindex.Kept, c *tables.Change) error {
 	old, unreadable := keysOf(d, c.Old)
 	if unreadable != nil && x.Unique { // such a row can still be deleted or replaced
 		old = s.view().keysOfRow(x.Name, c.Key)
+	} else if !d.Computes(x.Shape) {
+		old = s.indexedKeys(x, d, c, old)
 	}
 	if err != nil {
 		s.startOver(x)

@@ -109,7 +109,7 @@ func (v *view) placesFrom(x globalindex.Shape, from []byte) (places []globalinde
 	d, read, count := v.declared(x), 0, 0
 	for key, row := range v.scan(x, from) {
 		if d == nil {
-			return nil, nil, fmt.Errorf("global index %q: the build of the object's leader lacks it, or computes other keys: finish the deploy: %w", x.Name, tables.ErrMismatch)
+			return nil, nil, x.ErrNoKeys()
 		}
 		if max(count, len(places)) >= v.stepEntries() || read >= stepBytes {
 			return places, key, nil

@@ -3,7 +3,7 @@
 //
 //	stored.go   what an object stores
 //	stage.go    following the fleet's policy, and serving a RequestIndex
-//	changes.go  what happens when a row or the state changes
+//	changes.go  what happens when a row or the state changes; migrated.go covers a deploy with a migration
 //	pass.go     indexing the rows that exist
 //	probe.go    which entries have rows; locks.go has those that may get one
 //	audit.go    which entries the rows should have

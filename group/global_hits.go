@@ -1,0 +1,77 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+)
+
+// decodeHits returns the hits whose rows still have their keys.
+func (x *GlobalIndexOf[K, R]) decodeHits(ctx context.Context, c Caller, read *globalindex.Read, found []globalindex.Hit) ([]Hit[R], error) {
+	var newer *globalindex.NewerReader[R]
+	hits := make([]Hit[R], 0, len(found))
+	for _, h := range found {
+		row, keys, unreadable := x.decode(h.Value)
+		hasKey := keys.Has(h.Place.Key)
+		if unreadable != nil {
+			if newer == nil {
+				newer = x.newerReader(ctx, c)
+			}
+			decoded, reading, err := newer.Read(h.Value, func(row R) bool { return x.keysOf(row).Has(h.Place.Key) })
+			if err != nil {
+				return nil, err
+			}
+			if reading == globalindex.Rejected {
+				return nil, indexFailure(read, Final, fmt.Errorf("object %q: %w", h.Place.Object, unreadable))
+			}
+			row, hasKey = decoded, reading == globalindex.HasKey
+		}
+		if hasKey {
+			hits = append(hits, Hit[R]{h.Place.Object, row})
+		} else if x.spec.Unique {
+			return nil, indexFailure(read, Final, fmt.Errorf("this build gives a row of object %q another key: give the index a new Version: %w", h.Place.Object, ErrStateMismatch))
+		}
+	}
+	return hits, nil
+}
+
+func (x *GlobalIndexOf[K, R]) newerReader(ctx context.Context, c Caller) *globalindex.NewerReader[R] {
+	return &globalindex.NewerReader[R]{Source: x.stored, Ask: func(fresh bool) (globalindex.RowForm, error) {
+		written, err := x.describe(ctx, c, fresh)
+		return written.Rows, err
+	}}
+}
+
+// shapeIn returns the shape under which a fleet knows the index. Few indexes have more than one to choose from.
+func (x *GlobalIndexOf[K, R]) shapeIn(ctx context.Context, c Caller) (globalindex.Shape, error) {
+	d := x.declared()
+	if len(d.Same) == 0 {
+		return d.Shape, nil
+	}
+	for _, fresh := range []bool{false, true} {
+		written, err := x.describe(ctx, c, fresh)
+		recorded := d.Shape
+		recorded.Form = written.Form
+		if err != nil || d.Computes(recorded) {
+			return recorded, err
+		}
+	}
+	return d.Shape, nil
+}
+
+// describe asks how the fleet has recorded the index. The answer has no data, so it is no part of a transaction.
+func (x *GlobalIndexOf[K, R]) describe(ctx context.Context, c Caller, fresh bool) (globalindex.Written, error) {
+	if tx, inside := c.(*transaction); inside {
+		c = tx.outside
+	}
+	result, err := readIndex(ctx, c, &globalindex.Read{Verb: globalindex.Describe, Type: x.source.typeName, Shape: x.declared().Shape, Fresh: fresh})
+	switch {
+	case errors.Is(err, ErrInvalidArgument): // from a node of release 6
+		return globalindex.Written{}, nil
+	case err != nil || result.Written == nil:
+		return globalindex.Written{}, err
+	}
+	return *result.Written, nil
+}
