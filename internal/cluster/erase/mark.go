@@ -38,7 +38,7 @@ func (r *run) saveMark(c *catalog.Machine) {
 		if m.Group == c.ID() {
 			return m.Member != r.catalogMember
 		}
-		return r.listed.Get(m.Group) != uint32(m.Member)
+		return !r.listed.has(m)
 	})
 	if err := r.Maintenance.SaveEraseMark(r.markOf(erased), r.arrivals); err != nil {
 		r.Log.Warn("this node's part of an erase is not saved, so the next start repeats it", "error", err)
@@ -67,7 +67,7 @@ func (r *run) resumeDone(c *catalog.Machine) bool {
 		if m.Group == c.ID() {
 			r.catalogMember = m.Member
 		} else {
-			r.listed.Set(m.Group, uint32(m.Member))
+			r.listed.add(m)
 		}
 	}
 	r.below, r.arrivals, r.done, r.marked = below, arrivals, true, true

@@ -43,8 +43,8 @@ type run struct {
 	of    catalog.Erase
 	below ident.GroupID // groups from this one on are younger than the erase; 0 until the members are listed
 
-	arrivals      uint64           // of the host, before they were listed last
-	listed        ident.GroupIndex // the MemberID of each
+	arrivals      uint64 // of the host, before they were listed last
+	listed        memberSet
 	left          []member
 	catalogMember ident.MemberID // when they were listed last
 	replaced      bool           // the files are newer than all that the members have done
@@ -156,8 +156,8 @@ func (r *run) list(c *catalog.Machine) {
 	for _, m := range r.covered(r.below) {
 		if m.Group == c.ID() {
 			r.catalogMember = m.Member
-		} else if r.listed.Get(m.Group) != uint32(m.Member) {
-			r.listed.Set(m.Group, uint32(m.Member))
+		} else if !r.listed.has(m) {
+			r.listed.add(m)
 			r.left = append(r.left, member{group: m.Group, id: m.Member})
 		}
 	}
