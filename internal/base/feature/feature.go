@@ -121,3 +121,8 @@ const (
 	TentativeCommands    Feature = Release6 // a key does not keep the answer to an attempt of a waiting command that was in vain
 	EditContinuity       Feature = Release6 // the result of an edit tells whether earlier batches of its import are still there
 )
+
+// The features that are not released yet.
+const (
+	ReusedNames Feature = 7 // ended groups do not count toward MaxGroups when one of their names is used again
+)

@@ -85,14 +85,37 @@ func (e *EndGroup) apply(m *Machine, at moment) (func(*coder), error) {
 func (m *Machine) enterEnded(e *Ended) {
 	m.ended.ReplaceOrInsert(e)
 	m.endedByID[e.ID] = e
-	add(m.ofType, e.Type, 1)
+	m.countEnded(e, 1)
 }
 
 func (m *Machine) leaveEnded(e *Ended) {
 	m.ended.Delete(e)
 	delete(m.endedByID, e.ID)
 	m.noteGone(e.ID)
-	add(m.ofType, e.Type, -1)
+	m.countEnded(e, -1)
+}
+
+type typedName struct{ typeName, name string }
+
+func (m *Machine) countEnded(e *Ended, by int) {
+	add(m.ofType, e.Type, by)
+	add(m.endedOfType, e.Type, by)
+	add(m.endedNames, typedName{e.Type, e.Name}, by)
+}
+
+// maxExcusedEnded limits how far a type can exceed its MaxGroups with ended groups, which still have replicas.
+const maxExcusedEnded = 1024
+
+// excusedEnded returns how many ended groups do not count against the limit of a type when some names are created. They
+// count against new names, but not against a name that is only used again. Otherwise a transaction function could be
+// refused because of the empty objects that its own earlier attempt has created and discarded.
+func (m *Machine) excusedEnded(names []string, typeName string) int {
+	for _, name := range names {
+		if m.endedNames[typedName{typeName, name}] == 0 {
+			return 0
+		}
+	}
+	return min(m.endedOfType[typeName], maxExcusedEnded)
 }
 
 // DropEnded drops the records of the groups that ended by the given log time and have no effects. Their nodes then delete the

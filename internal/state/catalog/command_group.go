@@ -2,9 +2,11 @@ package catalog
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -60,7 +62,7 @@ func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	if err := m.nameFree(a.Name, a.Replaces); err != nil {
 		return nil, err
 	}
-	if err := m.mayCreate([]string{a.Name}, a.Type, a.MaxOfType); err != nil {
+	if err := m.mayCreate([]string{a.Name}, a.Type, a.MaxOfType, at); err != nil {
 		return nil, err
 	}
 	if err := m.reserved(a.Name, a.Type); err != nil && a.Recovered == "" {
@@ -85,13 +87,18 @@ func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
 }
 
 // mayCreate refuses new groups if they were too many. maxOfType is AddGroup.MaxOfType.
-func (m *Machine) mayCreate(names []string, typeName string, maxOfType int) error {
+func (m *Machine) mayCreate(names []string, typeName string, maxOfType int, at moment) error {
 	for _, name := range names {
 		if err := m.nameOpen(name); err != nil && maxOfType > 0 {
 			return err
 		}
 	}
-	return m.roomFor(len(names), typeName, maxOfType)
+	err := m.roomFor(len(names), typeName, maxOfType)
+	if errors.Is(err, group.ErrTooManyGroups) && feature.ReusedNames.In(feature.Version(at.rules)) &&
+		m.roomInType(len(names), typeName, maxOfType+m.excusedEnded(names, typeName)) == nil {
+		return nil
+	}
+	return err
 }
 
 // nameOpen refuses a name that has an archive.

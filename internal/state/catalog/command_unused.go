@@ -169,7 +169,7 @@ func (b *BeginGroups) apply(m *Machine, at moment) (func(*coder), error) {
 		}
 	}
 	if len(fresh) > 0 {
-		if err := m.mayCreate(fresh, b.Type, b.MaxOfType); err != nil {
+		if err := m.mayCreate(fresh, b.Type, b.MaxOfType, at); err != nil {
 			return nil, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -118,4 +119,40 @@ func TestTheLimitOfAType(t *testing.T) {
 	if _, err := f.apply(add("5")); group.OutcomeOf(err) != group.NotProposed || !errors.Is(err, group.ErrTooManyGroups) {
 		t.Errorf("%v has the outcome %s", err, group.OutcomeOf(err))
 	}
+}
+
+// The first attempt of a transaction function creates its objects, meets a conflict and discards them. The next needs them again.
+func TestEndedGroupsDoNotKeepTheirNamesFromBeingUsedAgain(t *testing.T) {
+	f := newFixture(t, 1)
+	create := func(name string) *BeginGroups {
+		return &BeginGroups{Type: "room", Replicas: 1, MaxOfType: 2, Groups: []Begin{{Name: name, Members: []ident.NodeID{1}}}}
+	}
+	end := func(name string) {
+		g, _ := f.m.Group(name)
+		f.must(&EndGroup{Group: g.ID})
+	}
+	for range 3 {
+		f.must(create("a"))
+		f.must(create("b"))
+		end("a")
+		end("b")
+	}
+	f.refused(create("c"), group.ErrTooManyGroups)
+	command, _ := Encode(create("a"))
+	for version, want := range map[int]error{feature.Release6: group.ErrTooManyGroups, feature.Newest: nil} {
+		if _, err := copyOf(t, f.m).ApplyUnder(version, 1000, 0, command); !errors.Is(err, want) {
+			t.Errorf("with cluster version %d: %v, want %v", version, err, want)
+		}
+	}
+
+	// The limit still holds for the groups that exist.
+	f.must(&AddGroup{Name: "added", Type: "room", Replicas: 1, Members: []ident.NodeID{1}})
+	f.must(create("a"))
+	f.refused(create("b"), group.ErrTooManyGroups)
+
+	// One name cannot fill the fleet with ended groups.
+	for end("a"); f.m.ended.Len() <= maxExcusedEnded; end("a") {
+		f.must(create("a"))
+	}
+	f.refused(create("a"), group.ErrTooManyGroups)
 }

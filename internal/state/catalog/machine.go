@@ -52,16 +52,18 @@ type tables struct {
 	rewind     Rewind
 
 	// Derived from the state.
-	archives  map[string]*Group
-	endedByID map[ident.GroupID]*Ended
-	ofType    map[string]int         // groups of each type, including ended ones and those that nobody has used
-	lingering map[string]int         // those of them that linger
-	hosted    map[ident.NodeID]int   // groups that have or should have a member on each node
-	members   map[ident.NodeID]int   // members on each node, as last reported
-	unsettled *btree.BTreeG[*Group]  // see Unsettled
-	names     *atomic.Pointer[Names] // a cache, see Names
-	census    census
-	shared    shared
+	archives    map[string]*Group
+	endedByID   map[ident.GroupID]*Ended
+	endedNames  map[typedName]int      // ended groups of each name
+	endedOfType map[string]int         // and of each type
+	ofType      map[string]int         // groups of each type, including ended ones and those that nobody has used
+	lingering   map[string]int         // those of them that linger
+	hosted      map[ident.NodeID]int   // groups that have or should have a member on each node
+	members     map[ident.NodeID]int   // members on each node, as last reported
+	unsettled   *btree.BTreeG[*Group]  // see Unsettled
+	names       *atomic.Pointer[Names] // a cache, see Names
+	census      census
+	shared      shared
 }
 
 // degree of the trees. Their nodes have up to 63 items.
@@ -86,6 +88,7 @@ func (m *Machine) clear() {
 	m.groups = newGroupTable()
 	m.apart = btree.NewG(degree, func(a, b *Group) bool { return a.ID < b.ID })
 	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
+	m.endedNames, m.endedOfType = make(map[typedName]int), make(map[string]int)
 	m.archives, m.lingering, m.hasLives = make(map[string]*Group), make(map[string]int), false
 	m.unused, m.drains, m.histories, m.rewind = newUnused(), nil, nil, Rewind{}
 	m.settings, m.hasHomes = make(map[string]string), false
