@@ -192,12 +192,11 @@ func (l *memberLog) append(entries []wal.Entry) {
 		return
 	}
 	if first <= l.last() {
-		if first <= g.committed {
-			if e, _ := l.at(first); e.chain == g.at(first).chain && chainOf(g.at(first-1).chain, &entries[0]) != e.chain {
-				g.w.violate(Kept, "member %d of group %d replaces entry %d, which is committed", l.id, g.id, first)
-			}
-		}
+		old, _ := l.at(first)
 		l.cut(first)
+		if first <= g.committed && old.chain == g.at(first).chain && chainOf(g.at(first-1).chain, &entries[0]) != old.chain {
+			l.replacedCommitted(first)
+		}
 	}
 	before, _ := l.at(first - 1)
 	for i := range entries {
@@ -211,6 +210,21 @@ func (l *memberLog) append(entries []wal.Entry) {
 		if consensus.EntryKind(e.Kind) == consensus.EntryConfig {
 			l.config(e, fresh)
 		}
+	}
+}
+
+// replacedCopies counts the cases that replacedCommitted allows. They are rare, so a run may have only maxReplacedCopies.
+const replacedCopies, maxReplacedCopies = "committed entries replaced outside their quorum", 4
+
+// replacedCommitted checks a replica that has just given up its copy of a committed entry. Raft allows that in one
+// case: the entry was committed without this replica, in a term that it has not heard of, and a delayed append of an
+// earlier leader arrives. Only later leaders must have the entry (Leader Completeness, section 5.4 of the Raft paper).
+func (l *memberLog) replacedCommitted(index uint64) {
+	g, counts := l.g, l.g.w.result.Counts
+	unaware := l.state.Term < g.knownIn[index-1] && l.state.Commit < index
+	counts[replacedCopies]++
+	if !unaware || !g.quorumHolds(nil, index, g.at(index).chain) || counts[replacedCopies] > maxReplacedCopies {
+		g.w.violate(Kept, "member %d of group %d replaces entry %d, which is committed; on disks: %s", l.id, g.id, index, g.onDisks())
 	}
 }
 
