@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/admin/contents"
+	"github.com/raftfleet/raftfleet/internal/admin/dataedit"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/admin/statejson"
@@ -23,9 +24,10 @@ import (
 // adminNode is the node as package adminapi sees it.
 type adminNode struct{ *Node }
 
-func (n adminNode) Router() *router.Router { return n.router }
-func (n adminNode) Scanner() *scan.Scanner { return n.scanner }
-func (n adminNode) Undoer() *undo.Undoer   { return n.undoer }
+func (n adminNode) Router() *router.Router       { return n.router }
+func (n adminNode) UniqueKeys() dataedit.Indexes { return n.indexes }
+func (n adminNode) Scanner() *scan.Scanner       { return n.scanner }
+func (n adminNode) Undoer() *undo.Undoer         { return n.undoer }
 
 func (n adminNode) GroupState(ctx context.Context, name string, allow func(typeName string) error) (view.GroupState, error) {
 	v, err := n.contents.State(ctx, name, allow)

@@ -88,6 +88,9 @@ func (n adminNode) addFromAPI(ctx context.Context, name string, b httpapi.AddBod
 	if len(b.Placement.Require)+len(b.Placement.PreferLeader) > 0 {
 		opts = append(opts, WithPlacement(b.Placement))
 	}
+	if b.AllowDuplicates {
+		opts = append(opts, AllowDuplicates())
+	}
 	if b.Restore {
 		opts = append(opts, Restore())
 		if b.Type == "" {

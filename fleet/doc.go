@@ -43,7 +43,7 @@
 //     to give the group an initial state with a [GroupOption].
 //   - [Node.AddConsensusGroups] creates thousands of groups at once, for example during an import.
 //   - [Node.RemoveConsensusGroup] removes a group. With [Keep], the state stays as an archive: see [Node.Archives],
-//     [Restore] and [Node.DropArchive].
+//     [Restore], [AllowDuplicates] and [Node.DropArchive].
 //
 // # Call groups
 //

@@ -392,7 +392,7 @@ func TestARecoveryBringsBackAKeyThatIsTaken(t *testing.T) {
 		if hit, _, err := c.byEmail.Get(r.ctx, r.via, "ann"); !errors.Is(err, group.ErrIndexNotReady) || !strings.Contains(err.Error(), "several rows") {
 			t.Fatalf("the lookup of a duplicate: %+v, %v", hit, err)
 		}
-		r.catchesUp("a1:1 a2:2 b3:3")
+		r.listsAtOnce("a1:1 a2:2 b3:3")
 		r.loses("a", 1)
 		r.owns("ann", "b")
 	})

@@ -12,6 +12,7 @@ import (
 func (t *TableOf[K, R]) comparer(f edit.Form, get func(key []byte) []byte) func([]relation.Value) edit.Difference {
 	row, zeros := new(R), make([]relation.Value, len(f.Columns))
 	value := reflect.ValueOf(row).Elem()
+	result := func() ([]byte, error) { return t.format.Encode(row, nil) }
 	return func(cells []relation.Value) edit.Difference {
 		value.SetZero()
 		if f.Set(value, cells) != nil {
@@ -21,6 +22,9 @@ func (t *TableOf[K, R]) comparer(f edit.Form, get func(key []byte) []byte) func(
 		stored := get(d.Key)
 		if stored == nil {
 			d.Verdict = relation.Missing
+			if f.Creates() {
+				d.Result = result
+			}
 			t.countEntries(&d, nil, t.indexKeys(*row))
 			return d
 		}
@@ -36,8 +40,9 @@ func (t *TableOf[K, R]) comparer(f edit.Form, get func(key []byte) []byte) func(
 		}
 		before, err := f.Bytes(value)
 		if same, bad := f.Merge(value, before, cells, zeros); same && err == nil && bad == nil {
-			d.Verdict = relation.Same
+			d.Verdict, d.Result = relation.Same, result
 		} else if bad == nil {
+			d.Result = result
 			t.countEntries(&d, old, t.indexKeys(*row))
 		}
 		return d

@@ -173,6 +173,8 @@ func newBackupRestore(a *app) *cobra.Command {
 			"one that is damaged or lacks groups. It never replaces an existing group.\n\n" +
 			"To restore into a fleet that is in use, select groups with --prefix, --type or --group. A backup\n" +
 			"that was created with these flags needs no further selection.\n\n" +
+			"Before you remove groups in order to restore them, run the command with --dry-run. It lists the keys\n" +
+			"of unique global indexes that would block the restore.\n\n" +
 			"Until the restore is complete, the restored groups accept no calls and run no timers or effects, and\n" +
 			"their names are reserved. If the restore fails halfway, run it again to add the remaining groups.\n\n" +
 			"An incremental backup (see create --since) needs the backup that it is based on. Keep that file in\n" +
@@ -208,6 +210,9 @@ func newBackupRestore(a *app) *cobra.Command {
 				return err
 			}
 			line := func() string {
+				if o.DryRun {
+					return "checking"
+				}
 				s, err := ask(cmd.Context(), a, api.Status, api.About{})
 				if err != nil || !o.All() || s.Groups > found.Groups {
 					return "restoring"
@@ -217,9 +222,14 @@ func newBackupRestore(a *app) *cobra.Command {
 			all := in.join(files)
 			defer all.Close()
 			var done view.Restored
+			refused := false
 			if err := a.showing(line, func() error {
 				return a.long(cmd, func(ctx context.Context, c *httpapi.Client) (err error) {
 					done, err = c.Restore(ctx, all, o)
+					if o.DryRun && !o.AllowDuplicates && httpapi.KindOf(err) == httpapi.KindRefused {
+						done, err = listRefusedKeys(ctx, c, in.join(files), o, err)
+						refused = err == nil
+					}
 					if httpapi.KindOf(err) == httpapi.KindUnknownOutcome {
 						return httpapi.NewError(httpapi.KindUnknownOutcome, "repeat the command, through any node: it continues with the groups that are missing", err)
 					}
@@ -228,27 +238,15 @@ func newBackupRestore(a *app) *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			if a.json() {
-				return a.printJSON(done)
-			}
-			text := plural(done.Groups, "group") + " restored"
-			if done.Already > 0 {
-				text += fmt.Sprintf(", and %d before", done.Already)
-			}
-			if len(done.Existing) > 0 {
-				text += fmt.Sprintf("; %s left as the fleet has them: %s", plural(len(done.Existing), "group"), quote.Line(firstOf(done.Existing, 20)))
-			}
-			if o.PauseEffects {
-				text += "; their effects are paused until fleetctl backup resume-effects"
-			}
-			_, err = fmt.Fprintln(a.out, text)
-			return err
+			return a.printRestored(&done, o, refused)
 		},
 	}
 	selectionFlags(cmd, &o.Selection)
 	identityFlag(cmd, &identity)
 	cmd.Flags().BoolVar(&o.KeepExisting, "keep-existing", false, "skip groups that already exist in the fleet, and restore the others")
 	cmd.Flags().BoolVar(&o.DropLingering, "drop-lingering", false, "first remove selected groups that have ended, with their idempotency keys and effects")
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "change nothing, and check whether the restore would work once the selected groups are removed")
+	cmd.Flags().BoolVar(&o.AllowDuplicates, "allow-duplicates", false, "also restore rows that share a key in a unique global index; fix them afterward")
 	cmd.Flags().StringVar(&o.As, "as", "", "restore the group under this name; needs exactly one --group")
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "restore the intact groups even if others are damaged or missing")
 	cmd.Flags().BoolVar(&o.PauseEffects, "pause-effects", false, "pause the effects of the restored groups until backup resume-effects; use this for rehearsals")

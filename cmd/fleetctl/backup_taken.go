@@ -18,7 +18,7 @@ const maxTakenChecks = 100
 // refuseTakenNames returns an error if the fleet has groups with some of the names that a restore of selected groups would add. The node
 // finds such a group only when its turn comes, and by then others are restored and wait. So what cannot be found out here is left to the node.
 func (a *app) refuseTakenNames(ctx context.Context, in *storage, file string, o view.RestoreOptions, names map[string]bool) error {
-	if o.KeepExisting || len(names) < 2 {
+	if o.KeepExisting || o.DryRun || len(names) < 2 {
 		return nil
 	}
 	head, err := backup.ReadHead(in, file)
@@ -55,5 +55,5 @@ func (a *app) refuseTakenNames(ctx context.Context, in *storage, file string, o 
 		return nil
 	}
 	return failure(fmt.Sprintf("nothing was restored: the fleet has groups with names of the backup, such as %s", firstOf(taken, 20)),
-		"remove them with fleetctl group rm --keep and repeat the command, or restore only the others with --keep-existing", httpapi.KindExists)
+		"check with --dry-run, then remove them with fleetctl group rm --keep and repeat the command, or restore only the others with --keep-existing", httpapi.KindExists)
 }

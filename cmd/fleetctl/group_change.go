@@ -44,7 +44,7 @@ func (a *app) noteSpread(ctx context.Context, replicas int) {
 }
 
 func newGroupAdd(a *app) *cobra.Command {
-	var yes, restore bool
+	var yes, restore, allowDuplicates bool
 	var typeName, from string
 	var replicas int
 	var on placing
@@ -61,6 +61,9 @@ func newGroupAdd(a *app) *cobra.Command {
 			ctx := cmd.Context()
 			if typeName == "" && !restore {
 				return usagef("add --type, such as --type counter", "the type of the group is missing")
+			}
+			if allowDuplicates && !restore {
+				return usagef("add --restore", "--allow-duplicates is only for an archive")
 			}
 			if replicas < 1 {
 				return usagef("use 1 or more, usually 3", "--replicas is %d", replicas)
@@ -86,7 +89,8 @@ func newGroupAdd(a *app) *cobra.Command {
 			if err := a.proceed(ctx, yes, false, what); err != nil {
 				return err
 			}
-			if err := a.request(ctx, sending(httpapi.AddGroup, name, httpapi.AddBody{Type: typeName, Replicas: replicas, Restore: restore, Placement: p})); err != nil {
+			body := httpapi.AddBody{Type: typeName, Replicas: replicas, Restore: restore, AllowDuplicates: allowDuplicates, Placement: p}
+			if err := a.request(ctx, sending(httpapi.AddGroup, name, body)); err != nil {
 				return err
 			}
 			if err := a.say(map[string]any{"done": "add", "group": name}, "group %s is added", name); err != nil {
@@ -102,6 +106,7 @@ func newGroupAdd(a *app) *cobra.Command {
 	on.flags(cmd)
 	cmd.Flags().StringVar(&from, "from", "", "add the groups named in this file, one per line (- for stdin); they get members on first use, and existing groups are skipped")
 	cmd.Flags().BoolVar(&restore, "restore", false, "start from the archive that group rm --keep created; this uses up the archive")
+	cmd.Flags().BoolVar(&allowDuplicates, "allow-duplicates", false, "with --restore, also restore rows that share a key in a unique global index; fix them afterward")
 	return cmd
 }
 

@@ -38,11 +38,12 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 	for i, one := range in.all {
 		imports[i] = a.newImport(one.table, relation.Mode(f.mode), one.rows)
 		line := meter{app: a}
-		s, err := imports[i].Check(ctx, f.dryRun, func(p *dataimport.Problem) {
+		report := func(p *dataimport.Problem) {
 			if problems++; f.dryRun || problems <= shownProblems {
 				a.printProblem(one.name, p)
 			}
-		}, func(rows int) { line.show(func() string { return one.name + ": " + plural(rows, "row") + " checked" }) })
+		}
+		s, err := imports[i].Check(ctx, f.dryRun, report, func(rows int) { line.show(func() string { return one.name + ": " + plural(rows, "row") + " checked" }) })
 		if line.clear(); err != nil {
 			return err
 		}
@@ -63,6 +64,11 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 				a.warn("%s: in %s, the column %s has no value, so its field gets the default", one.name, plural(n, "row"), one.table.Columns[c].Name)
 			}
 		}
+		if f.dryRun {
+			if err := a.checkKeys(ctx, imports[i], report); err != nil {
+				return err
+			}
+		}
 	}
 	switch unused := in.unusedColumns(); {
 	case len(unused) > 0 && !f.ignoreUnused:
@@ -76,7 +82,7 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 	}
 	if f.dryRun {
 		done := map[string]any{"rows": rows, "dry_run": true, "pushes_out_history": crowded}
-		return a.say(done, "%s can be read for %s; keys and unique indexes are checked by the import itself", plural(rows, "row"), firstOf(places, 5))
+		return a.say(done, "%s can be read for %s; keys and unique indexes within each object are checked by the import itself", plural(rows, "row"), firstOf(places, 5))
 	}
 	if !slices.ContainsFunc(in.all, func(one input) bool { return one.table.Kind == relation.States }) && f.mode != string(relation.Update) {
 		a.warn("importing rows does not change the state of their objects: if a counter there numbers new rows, raise it with fleetctl import --mode update")

@@ -75,7 +75,7 @@ func (r *importRun) runImports(ctx context.Context) error {
 		} else if errors.Is(err, dataimport.ErrOtherBatches) {
 			return usagef("add --restart to begin again", "%s: %v", name, err)
 		} else if err != nil {
-			return r.stoppedImport(name, p, cmp.Or(ctx.Err(), err))
+			return r.stoppedImport(name, p, r.withDuplicates(ctx, im, p, cmp.Or(ctx.Err(), err)))
 		}
 		rows, unchanged = rows+p.Rows, unchanged+p.Unchanged
 	}
@@ -155,6 +155,9 @@ func (a *app) stoppedImport(name string, p *dataimport.Progress, err error) erro
 	problems, refused := errors.AsType[dataimport.Problems](err)
 	for _, problem := range problems[:min(len(problems), shownProblems)] {
 		a.printProblem(name, problem)
+	}
+	if more := len(problems) - shownProblems; more > 0 {
+		fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: and %d more; --dry-run lists all duplicates in global indexes", name, more)))
 	}
 	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported%s%s.%s%s", name, plural(p.Rows+p.Partial, "row"),
 		textIf(p.Rows > 0, fmt.Sprintf(", %sthrough line %d", textIf(p.Partial > 0, "including all "), p.Line)),

@@ -270,7 +270,7 @@ func (a *app) editRow(ctx context.Context, t *relation.Table, mode relation.Mode
 		return err
 	}
 	p := dataimport.Progress{ID: rand.Text()}
-	err = im.Run(ctx, &p, func() error { return nil })
+	err = a.withDuplicates(ctx, im, &p, im.Run(ctx, &p, func() error { return nil }))
 	if problems, is := errors.AsType[dataimport.Problems](err); is && !problems.Final() {
 		return failure(problems[0].Message, "check with fleetctl row get whether the edit was applied", httpapi.KindUnknownOutcome)
 	} else if is {

@@ -40,6 +40,9 @@ func checkChanges(e *relation.Edit) error {
 	if e.Compare && !e.DryRun {
 		return errors.New("only a dry run can compare: set dry_run too")
 	}
+	if e.CheckKeys && !e.Compare {
+		return errors.New("only a comparison can check keys: set compare and dry_run too")
+	}
 	size, seen := 0, make(map[string]bool)
 	for _, c := range e.Changes {
 		size += len(c.Cells)

@@ -36,6 +36,8 @@ type Editor struct {
 	Each func(count, limit int, f func(i int) error) error
 	// Compare serves relation.Edit.Compare. See scan.Scanner.
 	Compare func(context.Context, *relation.Edit) ([]relation.Comparison, error)
+	// Indexes serves relation.Edit.CheckKeys.
+	Indexes Indexes
 }
 
 // Edit implements relation.Sink. After an error, it has called no object.
@@ -62,7 +64,11 @@ func (ed *Editor) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome
 }
 
 func (ed *Editor) compare(ctx context.Context, e *relation.Edit) ([]relation.Outcome, error) {
-	all, err := ed.Compare(ctx, e)
+	compare := ed.Compare
+	if e.CheckKeys {
+		compare = ed.compareKeys
+	}
+	all, err := compare(ctx, e)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@
 //	format.go   noticing where those two formats would give different values
 //	import.go   checking a file, and sending it in batches that are applied once
 //	compare.go  comparing a file with the stored rows: before an import, and when one continues
+//	duplicates.go  finding the keys of unique global indexes that are taken
 //	watch.go    noticing that an object was replaced during an import
 package dataimport
 

@@ -45,11 +45,11 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
-	q := readQuery(r, "group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects")
+	q := readQuery(r, "group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects", "dry_run", "allow_duplicates")
 	o := view.RestoreOptions{
 		Selection: view.Selection{Names: q.values["group"], Prefix: q.text("prefix"), Type: q.text("type")},
 		As:        q.text("as"), Partial: q.flag("partial"), KeepExisting: q.flag("keep_existing"), PauseEffects: q.flag("pause_effects"),
-		DropLingering: q.flag("drop_lingering"),
+		DropLingering: q.flag("drop_lingering"), DryRun: q.flag("dry_run"), AllowDuplicates: q.flag("allow_duplicates"),
 	}
 	if o.As != "" && len(o.Names) != 1 {
 		q.fail("give one group with it", "as is the new name of one group, and %d are given", len(o.Names))
@@ -67,9 +67,13 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
 		body.drain()
 		return err
 	}
+	if o.DryRun {
+		return writeJSON(w, withoutNull(done))
+	}
 	who := callerOf(r).name
 	s.node.Note(view.Event{Kind: view.EventOperator + "restore", Detail: fmt.Sprintf("%d groups, by %s", done.Groups, who)})
-	s.log.Info("restored through the admin API", "by", who, "groups", done.Groups, "selected", o.Names, "prefix", o.Prefix, "type", o.Type, "as", o.As, "from", r.RemoteAddr)
+	s.log.Info("restored through the admin API", "by", who, "groups", done.Groups, "selected", o.Names, "prefix", o.Prefix, "type", o.Type, "as", o.As,
+		"duplicate_keys", done.DuplicateKeys, "from", r.RemoteAddr)
 	return writeJSON(w, withoutNull(done))
 }
 

@@ -50,10 +50,8 @@ func (s *Server) edit(sink relation.Sink, w http.ResponseWriter, r *http.Request
 	if err != nil {
 		return err
 	}
-	if limiter := who.newest().rate; limiter != nil && !e.DryRun {
-		for range min(len(e.Changes), relation.MaxChanges) - 1 { // each change is a call, for which the next requests wait
-			limiter.Reserve()
-		}
+	if !e.DryRun {
+		chargeChanges(who, &e)
 	}
 	outcomes, err := sink.Edit(r.Context(), e)
 	if err != nil {
@@ -62,7 +60,31 @@ func (s *Server) edit(sink relation.Sink, w http.ResponseWriter, r *http.Request
 	if !e.DryRun && len(e.Changes) > 0 {
 		s.auditEdit(r, &e, outcomes)
 	}
+	if e.CheckKeys && len(outcomes) > 0 && outcomes[0].Comparison != nil && !outcomes[0].Comparison.NoUniqueIndex {
+		chargeChanges(who, &e) // like a write, it tells which keys are taken
+		hideOwners(who, e.Table.Type, outcomes)
+	}
 	return writeJSON(w, outcomes)
+}
+
+// chargeChanges counts each change as a call, for which the caller's next requests wait.
+func chargeChanges(who *caller, e *relation.Edit) {
+	if limiter := who.newest().rate; limiter != nil {
+		for range min(len(e.Changes), relation.MaxChanges) - 1 {
+			limiter.Reserve()
+		}
+	}
+}
+
+// hideOwners removes the owners of keys that are beyond the caller's rights.
+func hideOwners(who *caller, typeName string, compared []relation.Outcome) {
+	for _, o := range compared {
+		for i := range o.Comparison.UniqueKeys {
+			if k := &o.Comparison.UniqueKeys[i]; k.Taken && who.Allow(k.Owner, typeName) != nil {
+				k.Owner, k.OwnerRow = "", nil
+			}
+		}
+	}
 }
 
 // auditEdit logs a request, and makes an event of it if it has only one row. The rows of a change whose outcome is unknown count as failed.

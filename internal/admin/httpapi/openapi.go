@@ -107,7 +107,7 @@ var descriptions = []description{
 	{routeCalls, nil, "the calls of the Go package fleet/client, as a binary stream in both directions", bytesType, bytesType},
 	{routeFollow, []string{"ask"}, "the answers to questions, and new ones when they change, as server-sent events", nil, nil},
 	{routeBackup, []string{"group", "prefix", "type"}, "a backup of groups. The body can be an earlier backup: what has not changed since is left out", bytesType, bytesType},
-	{routeRestore, []string{"group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects"}, "add the groups of the backup in the body. It is followed by those that it is based on", bytesType, reflect.TypeFor[view.Restored]()},
+	{routeRestore, []string{"group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects", "dry_run", "allow_duplicates"}, "add the groups of the backup in the body. It is followed by those that it is based on", bytesType, reflect.TypeFor[view.Restored]()},
 	{"GET /v1/events", []string{"after", "wait"}, "what happened, as this node saw it", nil, reflect.TypeFor[[]view.Event]()},
 	{routeOpenAPI, []string{"type"}, "this description, or only the operations of a type", nil, nil},
 	{"GET /livez", nil, "whether the process is healthy; needs no token", nil, reflect.TypeFor[health]()},
@@ -139,7 +139,9 @@ var parameters = map[string]string{
 	"key_prefix": "true also reads key as a search of rows does: strings need no quotes, and later parts may be left out",
 	"json_names": "true names the fields of values by their json tags, as in rows",
 
-	"drop_lingering": "true first removes the selected groups that have ended and linger",
+	"drop_lingering":   "true first removes the selected groups that have ended and linger",
+	"dry_run":          "true only checks the restore, as if the selected groups had been removed first",
+	"allow_duplicates": "true also restores rows that share a key in a unique global index",
 
 	"partial": "true leaves out what is damaged or missing",
 	"keep":    "true keeps the last state as an archive", "wait": "true waits for the next event",

@@ -17,10 +17,11 @@ type (
 		Force bool `json:"force"`
 	}
 	AddBody struct {
-		Type      string          `json:"type"`
-		Replicas  int             `json:"replicas"`
-		Restore   bool            `json:"restore"`
-		Placement group.Placement `json:"placement"`
+		Type            string          `json:"type"`
+		Replicas        int             `json:"replicas"`
+		Restore         bool            `json:"restore"`
+		AllowDuplicates bool            `json:"allow_duplicates,omitempty"`
+		Placement       group.Placement `json:"placement"`
 	}
 	AddGroupsBody struct {
 		Groups    []string        `json:"groups"`

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/edit"
 	"github.com/raftfleet/raftfleet/internal/data/history"
@@ -121,10 +119,14 @@ func (s *Scanner) compareRows(to *relation.Comparison, e *relation.Edit, change 
 	if err != nil {
 		return err
 	}
+	to.KeysChecked = e.CheckKeys
 	return command.Each(func(cells []relation.Value) error {
 		d := differ(cells)
-		to.Verdicts, to.Keys = append(to.Verdicts, d.Verdict), binary.BigEndian.AppendUint64(to.Keys, xxhash.Sum64(d.Key))
+		to.Verdicts, to.Keys = append(to.Verdicts, d.Verdict), relation.AppendKeyHash(to.Keys, d.Key)
 		to.Growth += d.HistoryBytes()
+		if e.CheckKeys && d.Result != nil && (m == nil || !m.IsCopy) {
+			return step(d.Stored + addUniqueKeys(to, s.Types[e.Table.Type], e.Table.Source, d.Result))
+		}
 		return step(d.Stored)
 	})
 }
@@ -151,24 +153,27 @@ func comparer(t group.Type, c *edit.Command, m *applier.Moment) (func([]relation
 
 // compareState carries out the edit on a copy of the state.
 func compareState(t group.Type, c edit.Command, m *applier.Moment) (edit.Difference, error) {
-	if m == nil {
-		return edit.Difference{Verdict: relation.Missing}, nil
-	}
-	state, err := m.State()
-	if err != nil {
-		return edit.Difference{}, err
-	}
 	machine, _ := program.Find[typedef.Machine](t.NewMachine()) // the type has a definition
-	if drift := machine.LoadObject(state); drift != nil && drift.Queries != nil {
-		return edit.Difference{}, drift.Queries
+	d := edit.Difference{Verdict: relation.Missing}
+	if m != nil {
+		state, err := m.State()
+		if err != nil {
+			return edit.Difference{}, err
+		}
+		if drift := machine.LoadObject(state); drift != nil && drift.Queries != nil {
+			return edit.Difference{}, drift.Queries
+		}
+		d = edit.Difference{Verdict: relation.Differs, Stored: len(state)}
 	}
 	command, err := c.Encode()
 	if err != nil {
 		return edit.Difference{}, err
 	}
-	d := edit.Difference{Verdict: relation.Differs, Stored: len(state)}
 	result, refused := machine.Edit(nil, command)
-	if unchanged, _ := binary.Uvarint(result); refused == nil && unchanged > 0 {
+	if refused == nil {
+		d.Result = func() ([]byte, error) { return machine.AppendObject(nil) }
+	}
+	if unchanged, _ := binary.Uvarint(result); refused == nil && unchanged > 0 && m != nil {
 		d.Verdict = relation.Same
 	}
 	return d, nil

@@ -44,6 +44,8 @@ type AddRequest struct {
 	MaxOfType    int    // refuse the group if the fleet has as many of its type; 0: no limit
 	MaxLingering int    `msgpack:",omitempty"` // likewise, for the groups of its type that linger
 	Zone         string `msgpack:",omitempty"` // of the node that asks, see creatorZone
+	// AllowDuplicates is for Restore. A node of release 6 ignores it, and refuses the duplicates.
+	AllowDuplicates bool `msgpack:",omitempty"`
 
 	// These are for AddWithState, see catalog.AddGroup.
 	Load          bool
@@ -149,7 +151,14 @@ func (ctl *Groups) restoreGroup(ctx context.Context, r AddRequest) error {
 	}
 	r.Labels = cmp.Or(r.Labels, archive.Labels)
 	r.Restore, r.Replaces, r.ReplacesEpoch = false, archive.ID, archive.PhaseEpoch
-	return ctl.states.ReadState(ctx, archive, func(_ StateHead, state io.Reader) error { return ctl.AddWithState(ctx, r, state) })
+	if r.AllowDuplicates {
+		r.Keys = AllowDuplicates
+	}
+	err = ctl.states.ReadState(ctx, archive, func(_ StateHead, state io.Reader) error { return ctl.AddWithState(ctx, r, state) })
+	if err == nil {
+		ctl.awaitIndexed(ctx, r.Name)
+	}
+	return err
 }
 
 // awaitNodes waits a few seconds for nodes that are just entering the fleet, if a new group needs them: a group that begins with a

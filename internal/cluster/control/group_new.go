@@ -188,6 +188,9 @@ func (ctl *Groups) complete(r *NewGroup) error {
 	if _, ok := ctl.types[r.Type]; !ok || r.Type == globalindex.ShardType {
 		return UnknownType(ctl.Name, ctl.types, r.Type)
 	}
+	if r.AllowDuplicates && !r.Restore {
+		return fmt.Errorf("duplicates can be allowed only for the restore of an archive: %w", group.ErrInvalidArgument)
+	}
 	if r.Restore && r.State != nil {
 		return fmt.Errorf("there are an initial state and an archive to restore: give one of them: %w", group.ErrInvalidArgument)
 	}

@@ -102,6 +102,7 @@ func (ctl *Recoveries) replace(ctx context.Context, g *catalog.Group, how string
 		} // it was replaced, and only the answer was lost
 	}
 	ctl.Events.Add(view.Event{Kind: "group_recovered", Group: g.Name, Detail: how})
+	ctl.groups.awaitIndexed(ctx, g.Name)
 	return nil
 }
 

@@ -39,6 +39,9 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	if o.As == catalog.GroupName {
 		return none, fmt.Errorf("the name %q stands for the fleet's own state: choose another: %w", o.As, group.ErrInvalidArgument)
 	}
+	if o.DropLingering && (o.KeepExisting || o.As != "") {
+		return none, fmt.Errorf("a restore that drops lingering groups can neither keep existing groups nor give a new name: %w", group.ErrInvalidArgument)
+	}
 	chain, err := backup.NewChain(from)
 	if err != nil {
 		return none, fmt.Errorf("%w: %w", err, group.ErrInvalidArgument)
@@ -69,13 +72,24 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	restore := func(add backup.Target) (view.Restored, error) {
 		return backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, add)
 	}
-	if look := ctl.keyCheck(c, head, o); look != nil {
-		staged, err := backup.Stage(ctx, ctl.Exec, chain, o.Partial, o.Selection, look)
-		if err != nil {
-			staged.Close()
-			return none, fmt.Errorf("nothing was restored: %w", err)
-		}
+	types := slices.DeleteFunc(slices.Sorted(maps.Keys(head.Groups)), func(t string) bool { return o.Type != "" && t != o.Type })
+	if err := ctl.groups.Indexes.Prepare(ctx, types); err != nil {
+		return none, fmt.Errorf("nothing was restored: %w", err)
+	}
+	check := &restoreCheck{Restores: ctl, fleet: c, head: head, options: o, keys: ctl.groups.Indexes.Rehearse(types)}
+	if o.DryRun {
+		return check.dryRun(ctx, restore)
+	}
+	var found view.Restored
+	if check.keys != nil && !o.All() && o.As == "" {
+		staged, err := backup.Stage(ctx, ctl.Exec, chain, o.Partial, o.Selection, check.look)
 		defer staged.Close()
+		if err == nil {
+			found, err = check.duplicates(ctx)
+		}
+		if err != nil {
+			return found, fmt.Errorf("nothing was restored: %w", err)
+		}
 		restore = func(add backup.Target) (view.Restored, error) { return staged.Restore(ctx, add) }
 	}
 	if err := ctl.clearLingering(ctx, c, head, o); err != nil {
@@ -91,12 +105,14 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 		return none, err
 	}
 	done, err := ctl.addAll(ctx, head, restore, first, o)
+	done.Duplicates, done.DuplicateKeys = found.Duplicates, found.DuplicateKeys
 	if err == nil {
 		err = ctl.changeRestores(ctx, held, complete)
 	}
 	switch {
 	case err == nil:
 		ctl.Events.Add(view.Event{Kind: "backup_restored", Detail: fmt.Sprintf("%d groups, from backup %s of %s", done.Groups, head.ID, head.Created.Format(backup.TimeFormat))})
+		done.Unindexed = ctl.awaitIndexed(ctx, held)
 		return done, nil
 	case !o.All() && (len(o.Names) == 1 || !ctl.addedAny(held)): // no group waits for another one, and the fleet may be in use
 		ending, cancel := ctl.Exec.WithTimeout(context.WithoutCancel(ctx), rpc.AskTimeout)
@@ -111,20 +127,16 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	return done, fmt.Errorf("%w; the groups wait until the restore is repeated, or accepted as it is", err)
 }
 
-// keyCheck returns what refuses a group whose unique keys are taken, or nil if the restore needs no such check.
-func (ctl *Restores) keyCheck(c *catalog.Machine, head *backup.Head, o view.RestoreOptions) backup.Target {
-	check := ctl.groups.Indexes.Rehearse(slices.Collect(maps.Keys(head.Groups)))
-	if check == nil || o.All() || o.As != "" {
-		return nil
+// firstState returns the state with which a group of a backup begins.
+func (ctl *Restores) firstState(head *backup.Head, g *backup.Group, state io.Reader, o view.RestoreOptions) (io.Reader, error) {
+	name := cmp.Or(o.As, g.Name)
+	if (head.Partial || !o.All()) && o.As == "" { // a copy loses all its locks
+		return rsm.AbortUndecided(state, name)
 	}
-	return func(ctx context.Context, g *backup.Group, state io.Reader) error {
-		there, exists := c.Group(g.Name)
-		stays := exists && !there.Unused() && !o.DropLingering && (!there.Lingers() || o.KeepExisting)
-		if stays || len(g.Unused) > 0 {
-			return nil
-		}
-		return check(ctx, g.Name, g.Type, state)
+	if name != g.Name && ctl.Versions.FleetHas(feature.GlobalIndexes) {
+		return rsm.MarkCopy(state, g.Name)
 	}
+	return state, nil
 }
 
 // addedAny reports whether a restore has added a group, as far as this node knows.
@@ -136,6 +148,9 @@ func (ctl *Restores) addedAny(held []catalog.Restore) bool {
 // addAll adds the selected groups of a backup, and with all of them the limits and rules of balancing. Unless first is 0, their GroupIDs begin there.
 func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func(backup.Target) (view.Restored, error), first ident.GroupID, o view.RestoreOptions) (view.Restored, error) {
 	if o.All() {
+		if err := ctl.groups.Indexes.RetireLagging(ctx, slices.Sorted(maps.Keys(head.Groups))); err != nil {
+			return view.Restored{}, err
+		}
 		if err := ctl.restoreLimits(ctx, head); err != nil {
 			return view.Restored{}, err
 		}
@@ -164,16 +179,9 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 			}
 			return left.add(err, taken...)
 		}
-		var err error
-		if (head.Partial || !o.All()) && o.As == "" { // a copy loses all its locks
-			if state, err = rsm.AbortUndecided(state, name); err != nil {
-				return err
-			}
-		}
-		if name != g.Name && ctl.Versions.FleetHas(feature.GlobalIndexes) {
-			if state, err = rsm.MarkCopy(state, g.Name); err != nil {
-				return err
-			}
+		state, err := ctl.firstState(head, g, state, o)
+		if err != nil {
+			return err
 		}
 		if !o.All() && ctl.wouldLackHistory(name, g.Type) { // the policy comes first, since the restore may stop at any point
 			if err := ctl.restoreHistory(ctx, head, g.Type, false); err != nil {
@@ -331,6 +339,8 @@ func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.G
 	inherit, keys := len(o.Names) == 1 && !o.KeepExisting, RefuseDuplicates
 	if o.All() {
 		keys = ReserveAll
+	} else if o.AllowDuplicates {
+		keys = AllowDuplicates
 	}
 	how := fmt.Sprintf("%sof %s: it was group %s at index %d", restoredFrom(head), head.Created.Format(backup.TimeFormat), g.ID, g.Index)
 	if c := ctl.Catalog.Load(); g.Kept && c != nil {

@@ -70,7 +70,12 @@ func (ctl *Restores) AcceptRestore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return ctl.changeRestores(ctx, c.Restores(), complete)
+	held := c.Restores().Incomplete()
+	if err := ctl.changeRestores(ctx, held, complete); err != nil {
+		return err
+	}
+	ctl.awaitIndexed(ctx, held)
+	return nil
 }
 
 // ResumeEffects ends all pauses of effects.

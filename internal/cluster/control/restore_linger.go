@@ -20,16 +20,13 @@ const dropsAtOnce = 8
 
 // clearLingering refuses a restore that lingering groups would falsify, or removes them. It runs before the restore is recorded.
 func (ctl *Restores) clearLingering(ctx context.Context, c *catalog.Machine, head *backup.Head, o view.RestoreOptions) error {
-	if o.DropLingering && (o.KeepExisting || o.As != "") {
-		return fmt.Errorf("a restore that drops lingering groups can neither keep existing groups nor give a new name: %w", group.ErrInvalidArgument)
-	}
 	if !o.DropLingering && (o.KeepExisting || len(o.Names) == 1) {
 		return nil
 	}
 	var lingering []string
 	restores, repeated, foreign := c.Restores(), false, false
 	for g := range c.EachGroup() {
-		if !o.Has(g.Name, g.Type) || head.Selected != nil && !view.Selection(*head.Selected).Has(g.Name, g.Type) {
+		if !selects(head, o, g) {
 			continue
 		}
 		if named, ok := c.Group(g.Name); !ok || named.ID != g.ID {

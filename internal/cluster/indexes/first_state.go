@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -59,7 +58,12 @@ func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule contr
 			return fmt.Errorf("read the fleet's global indexes: %w", err)
 		}
 	}
-	all, err := s.shiftsOf(g.Name, g.Type, g.ID, keys, rule == control.RefuseDuplicates)
+	if rule != control.ReserveIfPossible {
+		if err := s.awaitRecords(ctx, g.Type); err != nil {
+			return err
+		}
+	}
+	all, err := s.shiftsOf(g.Name, g.Type, g.ID, keys, rule == control.RefuseDuplicates || rule == control.AllowDuplicates)
 	for _, shifts := range all {
 		whole, ctx := ctx, ctx
 		if rule == control.ReserveIfPossible {
@@ -71,17 +75,17 @@ func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule contr
 			return err
 		}
 		if rule == control.RefuseDuplicates {
-			if err := s.refuseConflicts(ctx, shifts, func(string) bool { return false }); err != nil {
+			if err := s.refuseConflicts(ctx, shifts); err != nil {
 				return err
 			}
-		} else if rule == control.ReserveIfPossible && s.mayConflict(ctx, shifts) {
+		} else if rule != control.ReserveAll && s.mayConflict(ctx, shifts) {
 			s.Exec.Sleep(whole, followerLag)
 		}
 	}
 	return err
 }
 
-// followerLag delays a recovery that brings back the key of another row. Until a member of the shard has applied the reservation, a lookup on its node takes
+// followerLag delays a group that brings back the key of another row. Until a member of the shard has applied the reservation, a lookup on its node takes
 // its hint for the only entry, and returns that row instead of failing.
 const followerLag = 500 * time.Millisecond
 
@@ -115,54 +119,10 @@ func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.U
 	return all, err
 }
 
-func (s *Service) refuseConflicts(ctx context.Context, of globalindex.Shifts, held func(string) bool) error {
-	found, err := s.Conflicts(ctx, of, held)
+func (s *Service) refuseConflicts(ctx context.Context, of globalindex.Shifts) error {
+	found, err := s.Conflicts(ctx, of, func(string) bool { return false })
 	if len(found) > 0 {
-		return fmt.Errorf("%w: change or delete the other row first: %w", found[0].Err, catalog.ErrRefused)
+		return control.RefusalOfDuplicate(found[0].Err, slices.ContainsFunc(of.All, func(s globalindex.Shift) bool { return s.Rows > 1 }))
 	}
 	return err
-}
-
-// Rehearse implements control.Indexes.
-func (s *Service) Rehearse(types []string) func(ctx context.Context, name, typeName string, state io.Reader) error {
-	unique := s.UniqueShapes()
-	if !slices.ContainsFunc(types, func(t string) bool { return unique[t] != nil }) {
-		return nil
-	}
-	return (&rehearsal{Service: s, seen: make(map[[3]string]bool)}).check
-}
-
-// A rehearsal checks the states of a restore against the fleet and against each other.
-type rehearsal struct {
-	*Service
-	mu   sync.Mutex
-	seen map[[3]string]bool // type, index and key
-}
-
-func (r *rehearsal) check(ctx context.Context, name, typeName string, state io.Reader) (err error) {
-	var keys []*rsm.UniqueKeys
-	if declared := r.declaredUnique(typeName); len(declared) > 0 {
-		if keys, err = rsm.ReadUniqueKeys(state, name, declared); err != nil {
-			return err
-		}
-	}
-	all, err := r.shiftsOf(name, typeName, 0, keys, true)
-	for i := 0; i < len(all) && err == nil; i++ {
-		r.noteKeys(all[i])
-		err = r.refuseConflicts(ctx, all[i], nil)
-	}
-	return err
-}
-
-// noteKeys counts another row for each key that an earlier state has too.
-func (r *rehearsal) noteKeys(of globalindex.Shifts) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for i := range of.All {
-		key := [3]string{of.Type, of.Shape.Name, string(of.All[i].Place.Key)}
-		if r.seen[key] {
-			of.All[i].Rows++
-		}
-		r.seen[key] = true
-	}
 }

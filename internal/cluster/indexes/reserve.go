@@ -85,7 +85,7 @@ func (s *Service) withRecord(ctx context.Context, of *globalindex.Shifts, do fun
 	why, own := errors.AsType[notReady](err)
 	if !own {
 		why = "one of its shards, or an object that may have a key, does not answer"
-		s.Log.Warn("the keys of a rewind or a restore cannot be checked", "type", of.Type, "index", of.Shape.Name, "error", err)
+		s.Log.Warn("the keys of a rewind, a restore or an import cannot be checked", "type", of.Type, "index", of.Shape.Name, "error", err)
 	}
 	return globalindex.Unavailable(of.Shape.Name, string(why))
 }
@@ -110,44 +110,56 @@ func (s *Service) Conflicts(ctx context.Context, of globalindex.Shifts, held fun
 		}
 	}
 	slices.SortFunc(keys, bytes.Compare)
-	for some := range slices.Chunk(slices.CompactFunc(keys, bytes.Equal), reservedKeys) {
-		err := s.withRecord(ctx, &of, func(ctx context.Context, x *globalindex.Index) error {
-			c := census{Service: s, index: x, shifts: byKey, held: held, rows: make(map[string]int)}
-			if err := c.take(ctx, some); err != nil {
-				return err
-			}
-			for _, key := range some {
-				found = append(found, c.conflicts(key)...)
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
+	c := census{Service: s, held: held, ignores: func(p *globalindex.Place) bool {
+		return slices.ContainsFunc(byKey[string(p.Key)], func(s *globalindex.Shift) bool { return s.Replaces && s.Place.Object == p.Object })
+	}}
+	err = c.each(ctx, &of, slices.CompactFunc(keys, bytes.Equal), func(key []byte, present []globalindex.Place) {
+		rows := len(present)
+		for _, shift := range byKey[string(key)] {
+			rows += shift.Rows
 		}
+		for _, shift := range byKey[string(key)] {
+			if rows > 1 && shift.Rows > 0 {
+				found = append(found, Conflict{shift.Place.Object, duplicate(c.index.Name, c.index.KeyShape, key)})
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
 	}
 	return found, nil
 }
 
-// A census counts the rows that have some keys now.
+// A census finds the rows that have some keys now.
 type census struct {
 	*Service
-	index  *globalindex.Index
-	shifts map[string][]*globalindex.Shift // by key
-	held   func(object string) bool
-	rows   map[string]int // by key
+	held    func(object string) bool // see Conflicts
+	ignores func(entry *globalindex.Place) bool
+
+	index *globalindex.Index
+	rows  map[string][]globalindex.Place // by key
 }
 
-func (c *census) conflicts(key []byte) (found []Conflict) {
-	rows := c.rows[string(key)]
-	for _, shift := range c.shifts[string(key)] {
-		rows += shift.Rows
-	}
-	for _, shift := range c.shifts[string(key)] {
-		if rows > 1 && shift.Rows > 0 {
-			found = append(found, Conflict{shift.Place.Object, duplicate(c.index.Name, c.index.KeyShape, key)})
+// each calls visit with the rows of each key. The keys must be distinct.
+func (c *census) each(ctx context.Context, of *globalindex.Shifts, keys [][]byte, visit func(key []byte, rows []globalindex.Place)) error {
+	for some := range slices.Chunk(keys, reservedKeys) {
+		err := c.withRecord(ctx, of, func(ctx context.Context, x *globalindex.Index) error {
+			c.index, c.rows = x, make(map[string][]globalindex.Place)
+			return c.take(ctx, some)
+		})
+		if err != nil {
+			return err
+		}
+		for _, key := range some {
+			visit(key, c.rows[string(key)])
 		}
 	}
-	return found
+	return nil
+}
+
+func (c *census) add(entry globalindex.Place, row []byte) {
+	entry.Row = row
+	c.rows[string(entry.Key)] = append(c.rows[string(entry.Key)], entry)
 }
 
 func duplicate(index, keyShape string, key []byte) error {
@@ -186,9 +198,7 @@ func (c *census) entriesOf(ctx context.Context, keys [][]byte) ([]globalindex.En
 		found[i] = some.Entries
 		return err
 	})
-	return slices.DeleteFunc(slices.Concat(found...), func(e globalindex.Entry) bool {
-		return slices.ContainsFunc(c.shifts[string(e.Place.Key)], func(s *globalindex.Shift) bool { return s.Replaces && s.Place.Object == e.Place.Object })
-	}), err
+	return slices.DeleteFunc(slices.Concat(found...), func(e globalindex.Entry) bool { return c.ignores(&e.Place) }), err
 }
 
 // count adds the rows of entries, and returns those entries that may still get one.
@@ -211,7 +221,7 @@ func (c *census) count(ctx context.Context, entries []globalindex.Entry) (unsett
 		case !isClosed(restores, g):
 			open = append(open, e)
 		case e.Reserved == g.ID:
-			c.rows[string(e.Place.Key)]++
+			c.add(e.Place, nil)
 		}
 	}
 	findings, err := c.probeAll(ctx, c.index, open, false)
@@ -219,7 +229,9 @@ func (c *census) count(ctx context.Context, entries []globalindex.Entry) (unsett
 		return nil, err
 	}
 	for i, f := range findings {
-		c.rows[string(open[i].Place.Key)] += len(f.rows)
+		for _, row := range f.rows {
+			c.add(open[i].Place, row.Key)
+		}
 		if len(f.rows) == 0 && f.proof == nil && (c.held == nil || !c.held(open[i].Place.Object)) {
 			unsettled = append(unsettled, open[i])
 		}

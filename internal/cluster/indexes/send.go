@@ -104,6 +104,9 @@ func (s *Service) send(ctx context.Context, to name, object string, as sender) (
 }
 
 func (s *Service) step(ctx context.Context, object string, g ident.GroupID, step *globalindex.Step) error {
+	if route, known := s.Router.Table.Get(object); known && route.Group < g { // the router would refuse the request, and keep that route
+		s.Router.ForgetRoute(object, route.Group)
+	}
 	failure, err := s.request(ctx, object, g, globalindex.Inquiry{Step: step})
 	switch {
 	case errors.Is(err, group.ErrNoGroup): // the next fetch finds out what has become of it

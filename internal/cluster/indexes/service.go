@@ -7,8 +7,9 @@
 //	lookup.go      lookups; page.go has pages
 //	prune.go       removing the entries of rows that are gone
 //	reserve.go     the keys of rewinds and restores; first_state.go reads those of a group that begins with a state
+//	restore.go     what a restore waits for; rehearsal.go finds its duplicates beforehand
 //	forget.go      what an erase needs
-//	duplicates.go  keys that several rows have
+//	duplicates.go  keys that several rows have; owners.go checks the keys of an import
 //	keeper.go      what the catalog's leader does; declare.go follows the builds, and layouts.go builds and removes layouts
 //	written.go     which rows builds have written, for older readers; interruption.go tells when builds keep an index from serving
 //	status.go      the state of indexes, for operators; show.go has their keys and rows, and trouble.go what goes wrong
@@ -226,6 +227,9 @@ func (s *Service) Serve(ctx context.Context, query []byte) ([]byte, error) {
 func (s *Service) Read(ctx context.Context, r *globalindex.Read) (result globalindex.Result, err error) {
 	if err := r.Check(); err != nil {
 		return result, err
+	}
+	if (r.Verb == globalindex.Lookup || r.Verb == globalindex.Page) && restoresWholeFleet(s.Catalog.Load()) {
+		return globalindex.Result{NotReady: "the fleet is being restored"}, nil
 	}
 	switch r.Verb {
 	case globalindex.Lookup:

@@ -61,6 +61,9 @@ func describe(c *catalog.Machine, records *globalindex.Records, n name, x *globa
 		*list = append(*list, names.Of(node.ID))
 		slices.Sort(*list)
 	}
+	if restoresWholeFleet(c) && (v.State == view.IndexReady || v.State == view.IndexBuilding) {
+		v.State, v.Waits = view.IndexBuilding, "the fleet is being restored"
+	}
 	return v, true
 }
 

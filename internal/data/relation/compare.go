@@ -1,6 +1,11 @@
 package relation
 
-import "time"
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+)
 
 // A Comparison says how the rows of a Change relate to those that its object has. See Edit.Compare.
 type Comparison struct {
@@ -18,6 +23,34 @@ type Comparison struct {
 	// LastEdit says that the object remembers the Batch under the Key, and has taken no edit with another key since. One that was created anew, or
 	// restored from an earlier backup, does not remember it.
 	LastEdit bool `json:"last_edit,omitempty"`
+
+	// UniqueKeys are the keys that the rows would have after the edit, in the order of the rows. See Edit.CheckKeys.
+	UniqueKeys []UniqueKey `json:"unique_keys,omitempty"`
+	// KeysChecked is false if the object's leader runs release 6, which lists no keys.
+	KeysChecked bool `json:"keys_checked,omitempty"`
+	// NoUniqueIndex says that the table has no keys to check. No object was read, so all other fields are empty.
+	NoUniqueIndex bool `json:"no_unique_index,omitempty"`
+}
+
+// A UniqueKey is the key of a row in a unique global index.
+type UniqueKey struct {
+	Row     int    `json:"row"` // position in the change
+	Index   string `json:"index"`
+	Key     string `json:"key"` // as text, with strings in quotes
+	Encoded []byte `json:"-"`
+	// Taken says that a stored row has the key, which may be the same row. Owner is its object, and OwnerRow is as in Comparison.Keys. Both are empty if
+	// the caller may not see that object.
+	Taken    bool   `json:"taken,omitempty"`
+	Owner    string `json:"owner,omitempty"`
+	OwnerRow []byte `json:"owner_row,omitempty"`
+}
+
+// KeyHash returns the part of Keys that belongs to a row.
+func (c *Comparison) KeyHash(row int) []byte { return c.Keys[row*KeyHashBytes:][:KeyHashBytes] }
+
+// AppendKeyHash appends one of Comparison.Keys.
+func AppendKeyHash(to, key []byte) []byte {
+	return binary.BigEndian.AppendUint64(to, xxhash.Sum64(key))
 }
 
 // KeyHashBytes is the size of one of Comparison.Keys.

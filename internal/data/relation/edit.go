@@ -42,8 +42,10 @@ type Edit struct {
 	// DryRun only checks that each cell fits its field, and that no row is too large. It calls no object.
 	DryRun bool `json:"dry_run,omitempty"`
 	// Compare makes a dry run return a Comparison for each change, in place of its problems. It reads the objects, and is no use of them.
-	Compare bool     `json:"compare,omitempty"`
-	Changes []Change `json:"changes"` // at most one for each object
+	Compare bool `json:"compare,omitempty"`
+	// CheckKeys adds the keys in unique global indexes to each Comparison, and says which of them are taken.
+	CheckKeys bool     `json:"check_keys,omitempty"`
+	Changes   []Change `json:"changes"` // at most one for each object
 }
 
 // A Change is one command, so all its rows are applied or none. It creates a missing object, unless the mode needs a row to exist.

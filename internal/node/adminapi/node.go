@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
+	"github.com/raftfleet/raftfleet/internal/admin/dataedit"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/admin/undo"
@@ -66,6 +67,7 @@ type Backend interface {
 	Router() *router.Router
 	Scanner() *scan.Scanner
 	Undoer() *undo.Undoer
+	UniqueKeys() dataedit.Indexes
 }
 
 // Questions returns the node's answers, which fail early if the node is in no fleet.

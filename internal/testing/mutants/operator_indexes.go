@@ -12,13 +12,26 @@ var operatorIndexMutants = append(inOperatorCheck([]Mutant{
 	},
 	{
 		Name: "restore-checks-keys-only-while-it-adds", File: "internal/cluster/control/restore.go",
-		Old: `if check == nil || o.All() || o.As != "" {`, New: `if true {`,
+		Old: `if check.keys != nil && !o.All() && o.As == "" {`, New: `if false {`,
 	},
 	{
 		Name: "backup-describes-the-tables-of-shards", File: "internal/cluster/control/backup_program.go",
 		Old: "t.Type == globalindex.ShardType ||", New: `t.Type == globalindex.ShardType+"?" ||`,
 	},
+	{
+		Name: "restore-returns-before-its-rows-are-indexed", File: "internal/cluster/control/restore.go",
+		Old: "done.Unindexed = ctl.awaitIndexed(ctx, held)", New: `done.Unindexed = ""`,
+	},
+	{
+		Name: "import-reports-only-its-first-duplicate", File: "internal/admin/dataimport/duplicates.go",
+		Old: "if !slices.ContainsFunc(stopped, (*Problem).isDuplicate) {", New: "if len(stopped) > 0 {",
+	},
 }), inLifeTests([]Mutant{
+	{
+		Name: "restore-does-not-wait-for-a-new-index", File: "internal/cluster/indexes/restore.go",
+		Old: "for _, typeName := range types {", New: "for _, typeName := range types[:0] {",
+		CaughtBy: "TestARestoreJustAfterTheFirstStartKeepsGlobalIndexes",
+	},
 	{
 		Name: "rewind-reserves-no-keys", File: "internal/admin/undo/keys.go",
 		Old: "err := u.Indexes.Reserve(ctx, one);", New: "err := error(nil);",

@@ -73,15 +73,16 @@ func (r *run) restoreFrom(b *backup, s selection) {
 		r.tell("all nodes are lost, and empty ones replace them")
 		r.stopFleet()
 		clear(r.nodes)
-		r.startFleet()
+		r.startFleet(r.indexed() && len(r.nodes) == 1)
 	} else {
+		if r.indexed() {
+			r.rehearseRestore(args, r.now.replaced(s, data))
+		}
 		r.remove(s)
 	}
 	if r.hasDuplicate(r.now.replaced(s, data)) {
 		r.refusedForKey("restore", r.ctl(args...), "nothing was restored")
-		r.now = r.now.replaced(s, nil)
-		r.forget(s)
-		return
+		args = append(args, "--allow-duplicates")
 	}
 	restored := r.expect(r.ctl(args...), 0, `(\d+) groups? restored\n`)[0]
 	if s == (selection{}) {
@@ -94,6 +95,10 @@ func (r *run) restoreFrom(b *backup, s selection) {
 	}
 	r.now = r.now.replaced(s, data)
 	r.forget(s)
+	if r.indexed() {
+		r.listsRestored(data.only(s))
+		r.deleteDuplicates(s)
+	}
 }
 
 // settled returns the restored data of a backup that callers have raced with. An undecided transaction may still commit in it.

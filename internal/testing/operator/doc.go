@@ -15,6 +15,7 @@
 //	callers.go     the calls that race with a command
 //	cut.go         which outcomes of such a race are legal
 //	indexes.go     global indexes, which the odd seeds above 1,000 have
+//	duplicates.go  what imports and restores say about their keys
 //	files.go       reading and writing CSV, JSON Lines and SQLite
 //
 // Each of the other files has one kind of step. The test is in cmd/fleetctl, since a main package cannot be imported.

@@ -154,6 +154,7 @@ func (r *run) moveKey() bool {
 	if !isKey(r.now.at(from).Text) { // a caller has deleted it during the backup
 		return true
 	}
+	r.importDuplicates(from.name, []place{from, all[0], all[len(all)-1]})
 	e, table := r.newEntry(to.id, 0), s.typeName+"_entries"
 	e.Text = r.now.at(from).Text
 	in := &input{mode: "replace", rows: []record{recordOf(to.name, e)}}

@@ -45,14 +45,16 @@ type keptStore struct{ store.Store }
 
 func (keptStore) Close() error { return nil }
 
-// startFleet starts an empty fleet.
-func (r *run) startFleet() {
+// startFleet starts an empty fleet. If it is hurried, it returns before the fleet has recorded its global indexes.
+func (r *run) startFleet(hurried bool) {
 	r.network = memnet.New()
 	for i := range r.nodes {
 		r.nodes[i] = &node{store: store.OpenMemory(fmt.Sprint("n", i)), log: vfs.NewMemory()}
 		r.startNode(i, r.build)
 	}
-	time.Sleep(5 * time.Second) // until the catalog has its voters
+	if !hurried {
+		time.Sleep(5 * time.Second) // until the catalog has its voters
+	}
 }
 
 func (r *run) stopFleet() {

@@ -111,7 +111,7 @@ func Run(t *testing.T, seed uint64, fleetctl Fleetctl, tally Tally) {
 				t.Logf("the steps of seed %d, on %d nodes:\n%s", seed, len(r.nodes), strings.Join(r.story, "\n"))
 			}
 		}()
-		r.startFleet()
+		r.startFleet(false)
 		r.takeSteps()
 		tally["seeds"]++
 	})

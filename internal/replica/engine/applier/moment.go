@@ -32,6 +32,8 @@ type Moment struct {
 	Copied int
 	// LastEdit is keys.LastEdit for Wanted.EditKey.
 	LastEdit uint64
+	// IsCopy says that the object was restored under another name, so it is in no global index.
+	IsCopy bool
 
 	pinned *rows.Memory
 	write  func(io.Writer) error
@@ -81,7 +83,7 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 			return nil, protocol.ErrDormant
 		}
 		defer sn.a.guard.slot.Wait()
-		m = &Moment{pinned: s.Object.PinnedRows()}
+		m = &Moment{pinned: s.Object.PinnedRows(), IsCopy: s.Ledger.IsCopy(s.Name)}
 		m.Rows = timeline.Shown(m.pinned)
 		if want.EditKey != "" {
 			m.LastEdit = keys.LastEdit(&s.Ledger, want.EditKey)
