@@ -397,7 +397,7 @@ func TestAnIndexIsNotReadyWithRestoredRowsThatNoBuildReads(t *testing.T) {
 		if _, err := f.Node(0).Restore(t.Context(), &backup, view.RestoreOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(3 * time.Second)
+		time.Sleep(35 * time.Second) // until doctor reports a build that makes no progress
 		expectIndexTools(t, f.Node(0), true, false)
 		f.Deploy(0, next)
 		time.Sleep(5 * time.Second)
