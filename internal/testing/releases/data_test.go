@@ -37,6 +37,8 @@ type answers struct {
 	// Only the fleet with history has these.
 	Moments []time.Time          `json:",omitempty"` // the first is before all objects, and each other one follows a round of changes
 	Rewinds []view.RewindOptions `json:",omitempty"` // they follow the Writes
+
+	clubAnswers
 }
 
 const (
@@ -325,6 +327,13 @@ func encode[T any](v T) json.RawMessage {
 		panic(err)
 	}
 	return b
+}
+
+func expect(ok bool, format string, args ...any) error {
+	if ok {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
 }
 
 // patience ends a wait for something that a broken program never does. It is far more than a busy machine needs.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -52,6 +53,11 @@ func (p holdingPoster) Post(ctx context.Context, to coordinator.Address, request
 	return p.Poster.Post(ctx, to, requests...)
 }
 
+// ReadIndex implements coordinator.IndexPoster.
+func (p holdingPoster) ReadIndex(ctx context.Context, r *globalindex.Read) (globalindex.Result, error) {
+	return p.Poster.(coordinator.IndexPoster).ReadIndex(ctx, r)
+}
+
 func isHeld(to string, r protocol.Request) bool {
 	switch r.Kind {
 	case protocol.RequestDeliver:
@@ -59,7 +65,7 @@ func isHeld(to string, r protocol.Request) bool {
 	case protocol.RequestPrepare:
 		return strings.HasSuffix(to, "unasked") || r.PreparesDirect() && strings.HasSuffix(to, "unanswered")
 	case protocol.RequestResolve:
-		return strings.HasSuffix(to, "unheard")
+		return strings.HasSuffix(to, "unheard") || globalindex.IsShardName(to)
 	case protocol.RequestChores:
 		return !strings.HasSuffix(to, "settled") // other senders keep what they have delivered
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -287,17 +286,10 @@ func checkStorage(t *testing.T, work string) {
 	}
 }
 
-func expect(ok bool, format string, args ...any) error {
-	if ok {
-		return nil
-	}
-	return fmt.Errorf(format, args...)
-}
-
 // linePerItem encodes answers with a line for each group and step.
 func linePerItem(a answers) []byte {
 	text := string(encode(a))
-	for _, start := range []string{`{"Group":`, `{"Name":`, `"Bulk":`, `"Limits":`, `"Retries":`, `"Writes":`, `"Later":`, `"Moments":`, `"Rewinds":`} {
+	for _, start := range []string{`{"Group":`, `{"Name":`, `"Bulk":`, `"Limits":`, `"Retries":`, `"Writes":`, `"Later":`, `"Moments":`, `"Rewinds":`, `{"Key":`, `{"Email":`} {
 		text = strings.ReplaceAll(text, start, "\n"+start)
 	}
 	return []byte(text + "\n")

@@ -145,11 +145,11 @@ func (r *recorder) endsWhole(write, read step, none, all string) {
 }
 
 func (r *recorder) leaveTransactions(prefix string) {
-	// The coordinator and one participant are locked. The caller is gone.
-	write, read := r.transfer(prefix+"undecided/", part{"a", -30}, part{"b", 10}, part{"c unasked", 20})
+	// Both participants are locked, and the coordinator waits for a vote. The caller is gone.
+	write, read := r.transfer(prefix+"undecided/", part{"a", -30}, part{"b unanswered", 10}, part{"c", 20})
 	ctx, cancel := context.WithCancel(r.t.Context())
 	go write.call(ctx, r.node)
-	r.awaitHeld(protocol.RequestPrepare, write.Parts[2].Group)
+	r.awaitHeld(protocol.RequestPrepare, write.Parts[1].Group)
 	cancel()
 	r.endsWhole(write, read, `[100,100,100]`, `[70,110,120]`)
 

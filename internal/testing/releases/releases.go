@@ -76,8 +76,8 @@ func From(t testing.TB, first int) []Release {
 }
 
 // Build builds a program of the release from the git history, such as ./cmd/fleetd, and returns its path. It skips the test in a source
-// archive, and in a shallow clone that lacks the commit.
-func (r Release) Build(t testing.TB, program string) string {
+// archive, and in a shallow clone that lacks the commit. The directories in todays, relative to the module's root, replace those of the release.
+func (r Release) Build(t testing.TB, program string, todays ...string) string {
 	t.Helper()
 	root, source := Root(t), t.TempDir()
 	if _, err := os.Stat(filepath.Join(root, ".git")); errors.Is(err, os.ErrNotExist) {
@@ -92,6 +92,12 @@ func (r Release) Build(t testing.TB, program string) string {
 	}
 	if _, err := run(source, archive, "tar", "-xf", "-"); err != nil {
 		t.Fatal(err)
+	}
+	for _, dir := range todays {
+		to := filepath.Join(source, dir)
+		if err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(filepath.Join(root, dir)))); err != nil {
+			t.Fatal(err)
+		}
 	}
 	binary := filepath.Join(t.TempDir(), filepath.Base(program))
 	if _, err := run(source, nil, "go", "build", "-buildvcs=false", "-o", binary, program); err != nil {
