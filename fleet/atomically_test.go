@@ -169,7 +169,7 @@ func TestAFunctionCommitsTheRandomNumbersThatItHasSeen(t *testing.T) {
 				if err != nil {
 					return 0, err
 				}
-				if round > 0 {
+				if round > 0 && runs == 2 { // the command may have stored its time, so it cannot commit after this one
 					_, err = f.file.Call(f.ctx, f.callers[1], "a", "unrelated")
 				}
 				again, later := f.slip.Call(f.ctx, tx, "a", name)
@@ -179,7 +179,7 @@ func TestAFunctionCommitsTheRandomNumbersThatItHasSeen(t *testing.T) {
 				return stamp, errors.Join(err, later)
 			})
 			stored, later := f.slip.Call(f.ctx, f.callers[2], "a", name)
-			if noErrors(f.t, err, later); stored != stamp || round > 0 && runs != 2 {
+			if noErrors(f.t, err, later); stored != stamp || round > 0 && runs != 3 {
 				f.t.Fatalf("it returns %d after %d runs, and the row has %d", stamp, runs, stored)
 			}
 		}

@@ -96,23 +96,3 @@ func TestAFunctionTakesAFreeKeyWithoutWaiting(t *testing.T) {
 		}
 	})
 }
-
-func TestALookupFailsForAKeyThatItsFunctionHasPutTwice(t *testing.T) {
-	onBothFleets(t, func(r clubRig) {
-		r.joins("a", clubMember{1, "ann", 1}, nil)
-		var lookup error
-		_, err := group.Atomically(r.ctx, r.via, func(tx group.Caller) (group.None, error) {
-			for _, object := range []string{"b", "a"} {
-				if _, err := r.put.Call(r.ctx, tx, object, clubMember{2, "bob", 1}); err != nil {
-					return group.None{}, err
-				}
-			}
-			_, _, lookup = r.byEmail.Get(r.ctx, tx, "bob")
-			return group.None{}, lookup
-		})
-		if !errors.Is(lookup, group.ErrDuplicate) || !errors.Is(err, group.ErrDuplicate) {
-			r.Fatalf("the lookup returns %v, and the transaction %v", lookup, err)
-		}
-		r.owns("bob", "")
-	})
-}

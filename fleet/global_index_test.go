@@ -198,10 +198,9 @@ func TestTransactionsKeepAUniqueIndex(t *testing.T) {
 		ann, bob := clubMember{1, "ann", 30}, clubMember{2, "bob", 30}
 		r.joins("a", ann, nil)
 		for name, steps := range map[string][]group.Step{
-			"a key that is taken":     {r.put.On("b", bob), r.put.On("c", ann)},
-			"one key twice":           {r.put.On("b", bob), r.put.On("c", bob)},
-			"a move to a later name":  {r.leave.On("a", 1), r.put.On("c", ann)},
-			"a move to an early name": {r.leave.On("a", 1), r.put.On("0", ann)},
+			"a key that is taken":         {r.put.On("b", bob), r.put.On("c", ann)},
+			"one key twice":               {r.put.On("b", bob), r.put.On("c", bob)},
+			"an insert before its delete": {r.put.On("c", ann), r.leave.On("a", 1)},
 		} {
 			if err := group.Transact(r.ctx, r.via, steps...); !errors.Is(err, group.ErrDuplicate) {
 				r.Fatalf("%s: %v", name, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/txfunc"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Atomically runs fn as one transaction, and returns its value. fn calls commands and queries of objects through tx, and can use the result of each
@@ -32,11 +33,12 @@ import (
 // tx. A run that will be repeated may see objects at different moments, and its calls may fail. Its value, error or panic never reaches the caller.
 // A command that returns an error changes nothing, and fn may go on after it. Only [ErrWrongType] always fails the transaction.
 //
-// An operation whose answer depends on [Meta].Time may commit with the time of its call, and not that of the commit.
+// An operation whose answer depends on [Meta].Time may commit with the time of its call, and not that of the commit. The object has
+// then had no other command in between, so its time never goes back.
 //
-// After two conflicts, the transaction holds its objects while fn runs. Commands and other transactions then wait for it, for up to a second, or two if it has
-// also had to wait for one of its other objects.
-// A function that takes longer stays correct, but may never finish on a busy object.
+// After two conflicts, the transaction holds its objects while fn runs, and commands and other transactions wait for it. Its calls
+// renew the holds for up to 5 s, but a pause of about a second ends them. A slower function stays correct, but may never finish on a
+// busy object. If it has a conflict after the full 5 s for the second time, it fails with [ErrAborted].
 //
 // The error is that of fn, unchanged, so [OutcomeOf] knows nothing about it. Otherwise it is a [StepError] if a command is refused at the commit, or a [CallError]. If the outcome is [Unknown], the transaction is
 // applied whole or not at all; see [AtomicallyWithKey]. The limits are those of [Transact]: 1,024 calls on 64 objects, which together count as one
@@ -185,6 +187,12 @@ func explainFunction(err error) error {
 		}
 	} else if gaveUp.Err == txfunc.ErrKeyReused {
 		failed.Outcome, failed.Err = Final, ErrKeyReused
+	} else if gaveUp.Err == txfunc.ErrTooSlow {
+		failed.Err = fmt.Errorf("%w: %v", ErrAborted, gaveUp.Err)
+	}
+	if gaveUp.Overran {
+		failed.Err = fmt.Errorf("%w; a function can hold its objects for %v in total, and for about %v between two calls, and this one has lost its holds: make fewer calls, or do slow work beforehand",
+			failed.Err, typedef.MaxHoldTime, typedef.HoldTime)
 	}
 	if gaveUp.Conflicts > 0 {
 		failed.Attempts = gaveUp.Conflicts + 1

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"strings"
-	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
@@ -120,7 +119,7 @@ func misuse(op, group, why string) error {
 
 // explainAttempt turns the errors of a txfunc.Attempt into those of this package.
 func explainAttempt(op, group string, err error) error {
-	if err == txfunc.ErrIndexBehind {
+	if err == txfunc.ErrIndexBehind || err == txfunc.ErrTooManyTaken {
 		return &CallError{Op: op, Group: group, Outcome: NotProposed, Err: fmt.Errorf("%w: %w", err, ErrIndexNotReady)}
 	}
 	switch err := err.(type) {
@@ -156,9 +155,8 @@ func (f functionFleet) Try(ctx context.Context, to txfunc.Object, t typedef.Tria
 	return a, nil
 }
 
-func (f functionFleet) LookUp(ctx context.Context, read *globalindex.Read) ([]globalindex.Hit, error) {
-	result, err := readIndex(ctx, f.Caller, read)
-	return result.Hits, err
+func (f functionFleet) ReadIndex(ctx context.Context, read *globalindex.Read) (globalindex.Result, error) {
+	return readIndex(ctx, f.Caller, read)
 }
 
 // explainTrial says what it means that a group takes a trial for an ordinary query, which only a node of an earlier release does.
@@ -169,15 +167,12 @@ func explainTrial(err error) error {
 	return err
 }
 
-// releaseTime limits how long a caller tries to release its holds. They end by themselves after that time.
-const releaseTime = time.Second
-
 func (f functionFleet) Transact(ctx context.Context, steps typedef.Steps) ([][]byte, error) {
 	var holds CallOption
 	if role := steps[0].Role; role.ManagesHolds() {
 		holds = func(o calloption.Options) calloption.Options {
-			if o.Holds = true; role == typedef.Release {
-				o.Timeout = releaseTime
+			if o.Holds = true; role.NamesHolds() {
+				o.Timeout = typedef.HoldTime // by then they have ended by themselves
 			}
 			return o
 		}
@@ -199,6 +194,8 @@ func (f functionFleet) Transact(ctx context.Context, steps typedef.Steps) ([][]b
 		return o.Results, nil
 	case o.IsConflict():
 		return nil, &txfunc.Conflict{Object: steps[o.Step].Group}
+	case o.IsKeyConflict():
+		return nil, &txfunc.Conflict{Object: globalindex.Reserved}
 	case o.Failed:
 		failure := errorid.Attach(&MachineError{Op: typedef.Operation(steps[o.Step].Body), Text: string(o.Failure)}, o.Identity())
 		return nil, &StepError{Step: o.Step, Group: steps[o.Step].Group, Err: failure}

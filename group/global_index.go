@@ -109,8 +109,8 @@ func (x *GlobalIndexOf[K, R]) must(err error) {
 }
 
 // Unique makes the index exact: no two rows have the same key, and [GlobalRange.Get] is linearizable. [Rows.Put] returns [ErrDuplicate] for a key that
-// another row has, in commands, timers, messages, transactions, edits and imports alike. A key is free as soon as the removal of its row is committed. So
-// one transaction cannot move a key from one object to another.
+// another row has, in commands, timers, messages, transactions, edits and imports alike. A key is free as soon as the removal of its row is committed.
+// A transaction can move a key to another object, by deleting its row before it inserts the new one.
 //
 // A write that takes a key waits for one more commit, and so do the writes of the same object that share its log entry. While the key's part of the index or
 // its former owner is unavailable, such writes and lookups of the key fail with an error for which [IsTemporary] is true. All other writes work,

@@ -170,6 +170,11 @@ func (f *Fleet) Query(ctx context.Context, name string, query []byte, opts ...gr
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	return f.query(ctx, name, query, opts...)
+}
+
+// query is Query for a caller that holds the lock.
+func (f *Fleet) query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
 	if globalindex.IsRead(name, query) {
 		return answerRead(f.all(), query)
 	}
@@ -297,11 +302,15 @@ func (p *poster) WithTimeout(ctx context.Context, _ time.Duration) (context.Cont
 	return ctx, func() {}
 }
 
-func (p *poster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
-	f, o := (*Fleet)(p), calloption.Options{Type: to.Type}
-	if d := typedef.Of(f.types[to.Type]); d != nil && to.Create {
-		o = calloption.Resolve(d.Options())
+func (p *poster) optionsFor(to coordinator.Address) calloption.Options {
+	if d := typedef.Of(p.types[to.Type]); d != nil && to.Create {
+		return calloption.Resolve(d.Options())
 	}
+	return calloption.Options{Type: to.Type}
+}
+
+func (p *poster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+	f, o := (*Fleet)(p), p.optionsFor(to)
 	results := make([]group.Result[protocol.Answer], len(requests))
 	for i := range requests {
 		err := protocol.ErrEnded

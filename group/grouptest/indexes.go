@@ -50,14 +50,14 @@ func (g *Group) refuses(c *globalindex.Claims, v *globalindex.Verdicts) bool {
 	for i := 0; c != nil && i < len(c.Keys); i++ {
 		claim := &c.Keys[i]
 		for _, other := range g.fleet.all() {
-			if other == g || other.typ.TypeName() != c.Type {
+			if claim.Moves || other == g || other.typ.TypeName() != c.Type {
 				continue
 			}
 			switch found := other.probe(claim.Shape, []byte(claim.Key.Key)); {
 			case len(found.Rows) > 0:
-				v.Refuse(claim.Key, globalindex.Taken(claim.Index))
+				v.RefuseFor(other.currentName(), claim.Key, globalindex.Taken(claim.Index))
 			case found.Unsettled: // only one transaction runs at a time
-				v.Refuse(claim.Key, globalindex.TakenTwice(claim.Index, claim.Transaction))
+				v.RefuseFor(other.currentName(), claim.Key, globalindex.TakenTwice(claim.Index, claim.Transaction))
 			}
 		}
 	}
@@ -119,6 +119,9 @@ func describeIndex(typ group.Type, name string) (result globalindex.Result) {
 }
 
 func readIndex(groups []*Group, r *globalindex.Read) (result globalindex.Result, err error) {
+	if r.Facts != nil {
+		return globalindex.Result{Survey: survey(groups, r)}, nil
+	}
 	for _, g := range groups {
 		if g.typ.TypeName() != r.Type || r.Verb == globalindex.CatchUp {
 			continue

@@ -24,7 +24,7 @@ func (g *Group) try(name string, t typedef.Trial, o *calloption.Options) ([]byte
 		a, cause, err = g.tryWithClaims(t)
 		a.Absent = !g.lives() && o.OnDemand != nil // it has ended, or a hold or a failed command has left it empty, and a read must not create it
 	case o.OnDemand != nil:
-		a, cause, err = rsm.TryNew(g.typ, name, g.now, t, true)
+		a, cause, err = rsm.TryNew(g.typ, name, g.now, t, true, nil)
 	default:
 		err = group.ErrNoGroup
 	}

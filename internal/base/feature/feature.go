@@ -125,4 +125,5 @@ const (
 // The features that are not released yet.
 const (
 	ReusedNames Feature = 7 // ended groups do not count toward MaxGroups when one of their names is used again
+	TrackedKeys Feature = 7 // transactions track unique keys across their objects, probes pass locks, and a hold stops the time
 )

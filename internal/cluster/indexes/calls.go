@@ -59,34 +59,39 @@ func (t target) shardName(n int) string           { return t.ShardName(t.layout,
 // callShard calls an operation of a shard. The error is errMoved if the shard is gone and its layout is retired.
 func callShard[A, R any](ctx context.Context, s *Service, t target, n int, o *group.Operation[shard.State, A, R], arg A) (R, error) {
 	result, err := o.Call(ctx, routed{s.Router}, t.shardName(n), arg)
+	return result, s.shardError(ctx, t, err)
+}
+
+// shardError explains the error of a call to a shard, which may be nil.
+func (s *Service) shardError(ctx context.Context, t target, err error) error {
 	if err == nil {
-		return result, nil
+		return nil
 	}
 	if refusal, is := errors.AsType[*group.MachineError](err); is && group.IsTemporary(err) { // a reader that hurries the index must know that it can try again
-		return result, notReady("one of its shards has no room: " + refusal.Error())
+		return notReady("one of its shards has no room: " + refusal.Error())
 	}
 	if !errors.Is(err, group.ErrNoGroup) && !errors.Is(err, shard.ErrReplaced) && !errors.Is(err, group.ErrWrongType) {
-		return result, fmt.Errorf("a shard of the index: %w", err)
+		return fmt.Errorf("a shard of the index: %w", err)
 	}
 	_, records, err := s.current(ctx)
 	if err != nil {
-		return result, err
+		return err
 	}
 	if x := live(records, t.Type, t.Shape); x != nil {
 		for _, l := range x.Layouts {
 			if l.ID == t.layout.ID && l.Stage != globalindex.Retired {
-				return result, notReady("one of its shards was lost, so it is about to be built again")
+				return notReady("one of its shards was lost, so it is about to be built again")
 			}
 		}
 	}
-	return result, errMoved
+	return errMoved
 }
 
 // write changes a shard, and returns the rivals of its claims.
 func (s *Service) write(ctx context.Context, t target, n int, c shard.Changes) (rivals []globalindex.Entry, err error) {
 	c.Below, c.Unique = t.layout.Below, t.Unique
 	operation := shard.Write
-	if len(c.Claim)+len(c.Add)+len(c.Twice) == 0 {
+	if len(c.Claim)+len(c.Join)+len(c.Add)+len(c.Twice) == 0 {
 		operation = shard.Prune
 	}
 	found, err := callShard(ctx, s, t, n, operation, c)
@@ -167,16 +172,20 @@ type finding struct {
 	early  *globalindex.Entry // a proof that counts only if the group that has reserved the key is gone
 	holder protocol.ID        // see globalindex.Probed
 	locks  bool               // the holder takes the key
-}
 
-// isFrozen reports whether a rewind holds the object, and may give it the key.
-func (f finding) isFrozen() bool { return len(f.rows) == 0 && f.locks && f.holder == protocol.ID{} }
+	changer protocol.ID // see globalindex.Finding.Changer
+	open    bool        // the object's next entry may take or free the key
+}
 
 // probe asks an object about some of its entries, and returns a finding for the first ones. It has at least one, and all unless they have rows.
 func (s *Service) probe(ctx context.Context, x *globalindex.Index, entries []globalindex.Entry, withRows bool) ([]finding, error) {
+	return s.probeWith(ctx, x, entries, probeOf(x, entries, withRows))
+}
+
+func (s *Service) probeWith(ctx context.Context, x *globalindex.Index, entries []globalindex.Entry, q globalindex.Inquiry) ([]finding, error) {
 	object := entries[0].Place.Object
 	for round := 0; ; round++ {
-		answer, err := s.inquire(ctx, x.Type, object, probeOf(x, entries, withRows))
+		answer, err := s.inquire(ctx, x.Type, object, q)
 		if errors.Is(err, errAbsent) {
 			return s.findAbsent(ctx, entries)
 		}
@@ -222,6 +231,9 @@ func readFindings(entries []globalindex.Entry, answer []byte, err error) ([]find
 	found := make([]finding, len(a.Found))
 	for i, f := range a.Found {
 		found[i] = finding{rows: f.Rows, holder: a.Holder, locks: f.Held}
+		copy(found[i].changer[:], f.Changer)
+		claims := len(f.Rows) == 0 && !f.Unsettled && a.Stamp.Group == entries[i].Stamp.Group && a.Stamp.Before(entries[i].Stamp)
+		found[i].open = claims || f.Leaving
 		if len(f.Rows) > 0 || f.Unsettled || a.Stamp.Before(entries[i].Stamp) {
 			continue
 		}

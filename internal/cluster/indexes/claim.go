@@ -5,12 +5,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 const (
@@ -19,10 +18,8 @@ const (
 	claimTime = router.AttemptTimeout * 3 / 4
 	// maxRounds limits the evaluations of the same commands. A command that looks for a free key needs one for each key that is taken.
 	maxRounds = 200
-	// lockTime is how long the query of an owner may wait before a request asks too. The query waits for locks, also for those of the claimant's transaction.
-	lockTime = 50 * time.Millisecond
-	// pendingTime is how long a claim waits for an owner that is about to commit or to give up. That owner may be waiting for this claimant in turn.
-	pendingTime = 400 * time.Millisecond
+	// maxWaits limits how often one evaluation or confirmation waits for rivals.
+	maxWaits = 4
 )
 
 // Confirm implements engine.Indexes.
@@ -39,6 +36,49 @@ func (s *Service) Confirm(c *globalindex.Claims, v *globalindex.Verdicts, done f
 }
 
 func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globalindex.Verdicts) {
+	v.Exhausted = v.Rounds >= maxRounds
+	for waits := 0; ; waits++ {
+		rounds := s.runRounds(ctx, c, v.Rounds == 1)
+		var rivals []rival
+		granted := 0
+		foundTaken := slices.ContainsFunc(rounds, func(r round) bool { return len(r.owners) > 0 })
+		for i := range rounds {
+			r := &rounds[i]
+			r.dropNeedlessRivals(foundTaken)
+			r.report(v, foundTaken)
+			rivals, granted = append(rivals, r.rivals...), granted+len(r.claims)-len(r.refused)
+		}
+		if !v.Again && len(rivals) == 0 && len(c.Relied) > 0 {
+			rivals = s.confirmRelied(ctx, c, v)
+		}
+		if len(rivals) > 0 && !v.Again && waits < maxWaits && outranks(c, granted, rivals) && s.awaitRivals(ctx, rivals) {
+			continue
+		}
+		for _, r := range rivals {
+			v.Refuse(globalindex.Key{Index: r.index.Name, Key: string(r.entry.Place.Key)}, globalindex.ErrContended)
+		}
+		if len(rivals) > 0 {
+			v.Await = s.watchRivals(rivals)
+		}
+		for i := range rounds {
+			r := &rounds[i]
+			if s.Claims.add(r); r.index != nil && !c.Trial && (v.Again || c.Doubtful) {
+				s.checkLater(r.index, r.entries())
+			}
+		}
+		return
+	}
+}
+
+// outranks reports whether an evaluation may keep its claims while it waits for rivals. It waits only for the evaluations of later
+// names, so there is no cycle, and the first name wins. One that has got none of several keys would only delay the winner.
+func outranks(c *globalindex.Claims, granted int, rivals []rival) bool {
+	yields := func(r rival) bool { return r.isLocked() || r.entry.Place.Object <= c.Object }
+	return (granted > 0 || len(c.Keys) <= 1) && !slices.ContainsFunc(rivals, yields)
+}
+
+// runRounds runs one round for each index.
+func (s *Service) runRounds(ctx context.Context, c *globalindex.Claims, first bool) []round {
 	var byIndex [][]globalindex.Claim
 	for _, claim := range c.Keys {
 		if i := slices.IndexFunc(byIndex, func(some []globalindex.Claim) bool { return some[0].Index == claim.Index }); i >= 0 {
@@ -49,24 +89,11 @@ func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globali
 	}
 	rounds := make([]round, len(byIndex))
 	_ = s.Exec.Each(len(rounds), parallelCalls, func(i int) error {
-		rounds[i] = round{Service: s, of: c, claims: byIndex[i], first: v.Rounds == 1}
+		rounds[i] = round{Service: s, of: c, claims: byIndex[i], first: first}
 		rounds[i].run(ctx)
 		return nil
 	})
-	for i := range rounds {
-		r := &rounds[i]
-		for key, err := range r.refused {
-			v.Refuse(globalindex.Key{Index: r.claims[0].Index, Key: key}, err)
-		}
-		v.Again = v.Again || r.again
-		s.Claims.add(r)
-	}
-	v.Exhausted = v.Rounds >= maxRounds
-	for i := range rounds {
-		if r := &rounds[i]; r.index != nil && !c.Trial && (v.Again || c.Doubtful) {
-			s.checkLater(r.index, r.entries())
-		}
-	}
+	return rounds
 }
 
 // A round asks for the keys that one evaluation takes in one index.
@@ -78,23 +105,77 @@ type round struct {
 
 	index   *globalindex.Index // nil if the fleet does not have it
 	refused map[string]error   // by key
+	owners  map[string]string  // of the refused keys that are taken
+	rivals  []rival            // whose keys are refused with ErrContended
 	again   bool               // the commands must run again, because the index is recorded now
 }
 
-func (r *round) refuse(key string, err error) {
+// A judgment says what the entry of another object means for a claim. Without a verdict it has a proof, unless the round is a trial.
+type judgment struct {
+	rival
+	verdict error
+	proof   *globalindex.Entry
+}
+
+// note records a judgment that has a verdict. That a key is taken counts most, and that it is contended least.
+func (r *round) note(j judgment) {
 	if r.refused == nil {
-		r.refused = make(map[string]error)
+		r.refused, r.owners = make(map[string]error), make(map[string]string)
 	}
-	if old := r.refused[key]; old == nil || globalindex.IsUnavailable(old) {
-		r.refused[key] = err
+	key := string(j.entry.Place.Key)
+	switch old := r.refused[key]; {
+	case j.verdict == globalindex.ErrContended:
+		r.refused[key], r.rivals = cmp.Or(old, j.verdict), append(r.rivals, j.rival)
+	case old != nil && !globalindex.IsUnavailable(old):
+	case globalindex.IsUnavailable(j.verdict):
+		r.refused[key] = j.verdict
+	default:
+		r.refused[key], r.owners[key] = j.verdict, j.entry.Place.Object
 	}
 }
+
+// dropNeedlessRivals forgets the rivals for keys that have another verdict. If some key is taken, the commands run again anyway and
+// may then fail, so open claims can wait until it is clear that they matter.
+func (r *round) dropNeedlessRivals(foundTaken bool) {
+	r.rivals = slices.DeleteFunc(r.rivals, func(o rival) bool {
+		return r.refused[string(o.entry.Place.Key)] != globalindex.ErrContended || foundTaken && !o.isLocked()
+	})
+}
+
+// report adds all verdicts but those on contended keys.
+func (r *round) report(v *globalindex.Verdicts, foundTaken bool) {
+	v.Again = v.Again || r.again
+	if foundTaken && v.Free == nil {
+		v.Free = make(map[globalindex.Key]bool)
+	}
+	for _, c := range r.claims {
+		switch err, owner := r.refused[c.Key.Key], r.owners[c.Key.Key]; {
+		case owner != "":
+			v.RefuseFor(owner, c.Key, err)
+		case err != nil && err != globalindex.ErrContended:
+			v.Refuse(c.Key, err)
+		case foundTaken && !r.again && !c.Moves:
+			v.Free[c.Key] = true
+		}
+	}
+}
+
+// failAll returns the judgments for entries that cannot be claimed or judged.
+func (r *round) failAll(entries []globalindex.Entry, err error) []judgment {
+	all, verdict := make([]judgment, len(entries)), r.unavailable(err)
+	for i := range entries {
+		all[i].entry, all[i].verdict = entries[i], verdict
+	}
+	return all
+}
+
+const noAnswer = "one of its shards or the object that last had the key does not answer"
 
 // unavailable returns the verdict for a failure. Only the log has its details, which may name the owner of a key.
 func (r *round) unavailable(err error) error {
 	why, own := errors.AsType[notReady](err)
 	if !own {
-		why = "one of its shards or the object that last had the key does not answer"
+		why = noAnswer
 		r.Log.Debug("a key of a global index cannot be claimed", "type", r.of.Type, "index", r.claims[0].Index, "group", r.of.Object, "error", err)
 	}
 	return globalindex.Unavailable(r.claims[0].Index, string(why))
@@ -104,9 +185,8 @@ func (r *round) run(ctx context.Context) {
 	limited, cancel := r.Exec.WithTimeout(ctx, claimTime)
 	defer cancel()
 	if err := r.find(limited); err != nil {
-		verdict := r.unavailable(err)
-		for _, c := range r.claims {
-			r.refuse(c.Key.Key, verdict)
+		for _, j := range r.failAll(r.entries(), err) {
+			r.note(j)
 		}
 		return
 	}
@@ -114,24 +194,28 @@ func (r *round) run(ctx context.Context) {
 		return
 	}
 	for _, t := range targets(r.index) { // one after another, so that no layout gets a key that an older one knows to be taken
-		all := parcels(t, r.entries(), placeOfEntry)
-		refused := make([]map[string]error, len(all))
+		claimed := parcels(t, r.entriesWhere(false), placeOfEntry)
+		all := append(claimed, parcels(t, r.entriesWhere(true), placeOfEntry)...)
+		refused := make([][]judgment, len(all))
 		_ = r.Exec.Each(len(all), parallelCalls, func(i int) error {
-			refused[i] = r.claimAt(limited, t, all[i].shard, all[i].items)
+			refused[i] = r.claimAt(limited, t, all[i], i >= len(claimed))
 			return nil
 		})
-		for _, some := range refused {
-			for key, err := range some {
-				r.refuse(key, err)
-			}
+		for _, j := range slices.Concat(refused...) {
+			r.note(j)
 		}
 	}
 }
 
 // entries returns those of the keys that are not refused.
-func (r *round) entries() (entries []globalindex.Entry) {
+func (r *round) entries() []globalindex.Entry {
+	return append(r.entriesWhere(false), r.entriesWhere(true)...)
+}
+
+// entriesWhere is entries for the keys that move, or for the others.
+func (r *round) entriesWhere(moves bool) (entries []globalindex.Entry) {
 	for _, c := range r.claims {
-		if r.refused[c.Key.Key] == nil {
+		if r.refused[c.Key.Key] == nil && c.Moves == moves {
 			place := globalindex.Place{Key: []byte(c.Key.Key), Object: r.of.Object}
 			entries = append(entries, globalindex.Entry{Place: place, Stamp: r.of.Stamp, Life: r.of.Life})
 		}
@@ -187,57 +271,51 @@ func (r *round) awaitRecord(ctx context.Context) error {
 	return nil
 }
 
-// claimAt claims entries in one shard, and returns the verdicts on those that are refused.
-func (r *round) claimAt(ctx context.Context, t target, n int, entries []globalindex.Entry) (refused map[string]error) {
-	refuse := func(key []byte, err error) {
-		if refused == nil {
-			refused = make(map[string]error)
-		}
-		refused[string(key)] = cmp.Or(refused[string(key)], err)
-	}
+// claimAt claims entries in one shard, and returns the judgments on those that are refused.
+func (r *round) claimAt(ctx context.Context, t target, p parcel[globalindex.Entry], moves bool) (refused []judgment) {
 	var proofs []globalindex.Entry
-	for len(entries) > 0 {
-		rivals, err := r.rivalsOf(ctx, t, n, entries, proofs)
-		if errors.Is(err, errMoved) && t.layout.Stage == globalindex.Retired { // else the record was too old to name the layout that decides
-			break
-		} else if err != nil {
-			verdict := r.unavailable(err)
-			for i := range entries {
-				refuse(entries[i].Place.Key, verdict)
-			}
-			break
+	for entries := p.items; len(entries) > 0; {
+		changes := shard.Changes{Remove: proofs, Claim: entries}
+		if moves {
+			changes = shard.Changes{Join: entries}
+		}
+		others, err := r.rivalsOf(ctx, t, p.shard, changes)
+		switch {
+		case errors.Is(err, errMoved) && t.layout.Stage == globalindex.Retired: // else the record was too old to name the layout that decides
+			return refused
+		case err != nil:
+			return append(refused, r.failAll(entries, err)...)
+		case len(others) == 0:
+			return refused
 		}
 		retried := make(map[string]bool)
 		proofs = nil
-		for i, j := range r.judgeAll(ctx, rivals) {
-			if key := rivals[i].Place.Key; j.verdict != nil {
-				refuse(key, j.verdict)
+		for _, j := range r.judgeAll(ctx, others) {
+			if j.verdict != nil {
+				refused = append(refused, j)
 			} else if !r.of.Trial {
-				proofs, retried[string(key)] = append(proofs, *j.proof), true
+				proofs, retried[string(j.entry.Place.Key)] = append(proofs, *j.proof), true
 			}
 		}
-		entries = slices.DeleteFunc(slices.Clone(entries), func(e globalindex.Entry) bool {
-			return !retried[string(e.Place.Key)] || refused[string(e.Place.Key)] != nil
-		})
+		for _, j := range refused {
+			delete(retried, string(j.entry.Place.Key))
+		}
+		entries = slices.DeleteFunc(slices.Clone(entries), func(e globalindex.Entry) bool { return !retried[string(e.Place.Key)] })
 	}
 	return refused
 }
 
-// rivalsOf claims entries after removing those that have proofs, and returns the entries of other objects that are in the way. A trial only looks.
-func (r *round) rivalsOf(ctx context.Context, t target, n int, entries, proofs []globalindex.Entry) (rivals []globalindex.Entry, err error) {
+// rivalsOf changes a shard, and returns the entries of other objects that are in the way of the claims. A trial only looks.
+func (r *round) rivalsOf(ctx context.Context, t target, n int, c shard.Changes) (rivals []globalindex.Entry, err error) {
 	name := t.shardName(n)
 	if r.outages.has(name) {
 		return nil, errOutage
 	}
 	if !r.of.Trial {
-		rivals, err = r.write(ctx, t, n, shard.Changes{Remove: proofs, Claim: entries})
+		rivals, err = r.write(ctx, t, n, c)
 	} else {
-		keys := make([][]byte, len(entries))
-		for i := range entries {
-			keys[i] = entries[i].Place.Key
-		}
 		var found shard.Entries
-		found, err = r.scan(ctx, t, n, shard.Range{Keys: keys})
+		found, err = r.scan(ctx, t, n, shard.Range{Keys: keysOf(c.Claim)})
 		rivals = slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return e.Place.Object == r.of.Object })
 	}
 	if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
@@ -249,117 +327,70 @@ func (r *round) rivalsOf(ctx context.Context, t target, n int, entries, proofs [
 	return rivals, err
 }
 
-// A judgment says whether the entry of another object keeps its key. It has a verdict, or else a proof unless the round is a trial.
-type judgment struct {
-	verdict error
-	proof   *globalindex.Entry
+func keysOf(entries []globalindex.Entry) [][]byte {
+	keys := make([][]byte, len(entries))
+	for i := range entries {
+		keys[i] = entries[i].Place.Key
+	}
+	return keys
 }
 
-func (r *round) judgeAll(ctx context.Context, rivals []globalindex.Entry) []judgment {
-	all, objects := make([]judgment, len(rivals)), byObject(rivals)
-	_ = r.Exec.Each(len(objects), parallelCalls, func(n int) error {
-		open := objects[n]
-		err := r.judge(ctx, rivals, &open, all)
-		for _, i := range open {
-			all[i].verdict = r.unavailable(err)
+func (r *round) judgeAll(ctx context.Context, others []globalindex.Entry) []judgment {
+	all := make([]judgment, len(others))
+	_ = r.eachObject(others, func(own []globalindex.Entry, positions []int) error {
+		for i, j := range r.judge(ctx, own) {
+			all[positions[i]] = j
 		}
 		return nil
 	})
 	return all
 }
 
+// judge asks one object about its entries.
+func (r *round) judge(ctx context.Context, entries []globalindex.Entry) []judgment {
+	x, object := r.index, entries[0].Place.Object
+	if r.outages.has(object) {
+		return r.failAll(entries, errOutage)
+	}
+	var found []finding
+	var err error
+	if r.of.Trial { // it keeps nobody waiting
+		found, err = r.probe(ctx, x, entries, false)
+	} else {
+		found, err = r.peek(ctx, x, entries)
+	}
+	if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
+		r.outages.note(r.Exec, object, func(ctx context.Context) error {
+			_, err := r.peek(ctx, x, entries[:1])
+			return err
+		})
+	}
+	if err != nil {
+		return r.failAll(entries, err)
+	}
+	all := make([]judgment, len(entries))
+	for i, f := range found {
+		all[i] = judgment{rival{x, entries[i], f.changer}, r.verdictOn(&entries[i], &f), f.proof}
+	}
+	return all
+}
+
 var errPending = notReady("another write is about to take or free the key")
 
-// judge asks one object about its entries, whose positions are open. It leaves those there for which it returns an error.
-//
-// A query is enough unless the claim of an entry may still be committed, or the object is locked. A request then moves the object's log past that claim.
-func (r *round) judge(ctx context.Context, rivals []globalindex.Entry, open *[]int, into []judgment) error {
-	x, object := r.index, rivals[(*open)[0]].Place.Object
-	if r.outages.has(object) {
-		return errOutage
+// verdictOn says what a finding means.
+func (r *round) verdictOn(other *globalindex.Entry, f *finding) error {
+	isSibling := func(c globalindex.Claim) bool {
+		return c.Transaction == f.changer && c.Key.Key == string(other.Place.Key)
 	}
-	entriesOf := func() (entries []globalindex.Entry) {
-		for _, i := range *open {
-			entries = append(entries, rivals[i])
-		}
-		return entries
-	}
-	decide := func(found []finding, byQuery bool) {
-		var left []int
-		for n, i := range *open {
-			if j, decided := r.judgmentOf(&rivals[i], &found[n], byQuery); decided {
-				into[i] = j
-			} else {
-				left = append(left, i)
-			}
-		}
-		*open = left
-	}
-	patience := pendingTime/2 + time.Duration(r.Rand(int(pendingTime)))
-	for attempt, answered, until := 0, false, r.Exec.Monotonic()+int64(patience); ; attempt++ {
-		wait := claimTime
-		if r.inTransaction() {
-			wait = lockTime << attempt
-		}
-		asking, cancel := r.Exec.WithTimeout(ctx, wait)
-		found, err := r.probe(asking, x, entriesOf(), false)
-		late := asking.Err() != nil || errors.Is(err, context.DeadlineExceeded) // the router may notice first
-		if cancel(); err == nil {
-			decide(found, true)
-			answered = true
-		}
-		switch {
-		case len(*open) == 0:
-			return nil
-		case err != nil && ctx.Err() != nil && !answered:
-			r.outages.note(r.Exec, object, func(ctx context.Context) error {
-				_, err := r.inquire(ctx, x.Type, object, probeOf(x, rivals[:1], false))
-				return err
-			})
-			return err
-		case err != nil && !late:
-			return err
-		case ctx.Err() != nil, answered && attempt > 0 && r.Exec.Monotonic() > until:
-			return errPending
-		case err == nil && slices.ContainsFunc(found, finding.isFrozen): // that takes long
-			return errPending
-		}
-		entries := entriesOf()
-		asking, cancel = r.Exec.WithTimeout(ctx, patience)
-		answer, err := r.request(asking, object, 0, probeOf(x, entries, false))
-		if cancel(); errors.Is(err, group.ErrNoGroup) && attempt > 0 { // a restore has reserved the key, which takes long too
-			return errPending
-		} else if err == nil {
-			if found, err = readFindings(entries, answer, nil); err == nil {
-				decide(found, false)
-			}
-		}
-		if len(*open) == 0 {
-			return nil
-		}
-		if attempt > 0 {
-			_ = r.Router.Backoff(ctx, attempt-1, nil)
-		}
-	}
-}
-
-func (r *round) inTransaction() bool {
-	return slices.ContainsFunc(r.claims, func(c globalindex.Claim) bool { return c.Transaction != [16]byte{} })
-}
-
-// judgmentOf says what a finding means. One that a request has got past a lock may show a row that is gone by now, unless the lock is the claimant's own.
-func (r *round) judgmentOf(rival *globalindex.Entry, f *finding, byQuery bool) (j judgment, decided bool) {
-	locked := f.holder != [16]byte{}
-	sibling := locked && slices.ContainsFunc(r.claims, func(c globalindex.Claim) bool {
-		return c.Transaction == f.holder && c.Key.Key == string(rival.Place.Key)
-	})
 	switch {
-	case len(f.rows) > 0 && (byQuery || !locked || sibling):
-		return judgment{verdict: globalindex.Taken(r.index.Name)}, true
+	case f.changer != protocol.ID{} && slices.ContainsFunc(r.claims, isSibling):
+		return globalindex.TakenTwice(r.index.Name, f.changer)
+	case f.isUndecided() && !r.of.Trial:
+		return globalindex.ErrContended
 	case len(f.rows) > 0:
-		return j, false
-	case f.locks && sibling:
-		return judgment{verdict: globalindex.TakenTwice(r.index.Name, f.holder)}, true
+		return globalindex.Taken(r.index.Name)
+	case f.proof == nil && !r.of.Trial: // a rewind or a restore has reserved the key, which takes long
+		return r.unavailable(errPending)
 	}
-	return judgment{proof: f.proof}, f.proof != nil || r.of.Trial
+	return nil
 }

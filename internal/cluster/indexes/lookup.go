@@ -11,10 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
-// lookUp finds the row with a key in a unique index.
-//
-// It is linearizable although it reads twice. When the shard answers, no object without an entry has the key. If an object that has one no longer has the row
-// when it answers, then nobody had the key just after it lost it, because another object needs its proof first.
+// lookUp finds the row with a key in a unique index. It is linearizable.
 func (s *Service) lookUp(ctx context.Context, r *globalindex.Read) (hits []globalindex.Hit, err error) {
 	counts := func(object string) bool {
 		return strings.HasPrefix(object, r.Prefix) && !slices.Contains(r.Skip, object)
@@ -76,26 +73,62 @@ func (f *finding) appendHits(hits []globalindex.Hit, place globalindex.Place) []
 }
 
 // rowsWith returns the rows with a key in the objects that count, with their values if those are wanted. settled is false if an object without one may still get it.
+//
+// A transaction may move the key while the objects are asked, so that it is found in none of them or in two. Such an answer counts only
+// if no entry was added or renewed meanwhile. Each entry brings the key to its object at most once, so the answer must also last for
+// more rounds than there are entries to which the key could move.
 func (s *Service) rowsWith(ctx context.Context, t target, key []byte, counts func(object string) bool, values bool) (hits []globalindex.Hit, settled bool, err error) {
 	if place := (globalindex.Place{Key: key}); place.Check() != nil {
 		return nil, true, nil
 	}
-	found, err := s.scan(ctx, t, t.shardOf(&globalindex.Place{Key: key}), shard.Range{Keys: [][]byte{key}})
-	entries := slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return !counts(e.Place.Object) })
-	if err != nil || len(entries) == 0 {
-		return nil, true, err
-	}
-	findings, err := s.probeAll(ctx, t.Index, entries, values)
-	if err != nil {
-		return nil, false, err
-	}
-	settled = true
-	for i, f := range findings {
-		hits = f.appendHits(hits, entries[i].Place)
-		if f.proof != nil {
-			s.removeLater(t.Index, *f.proof)
+	var last []globalindex.Entry
+	for rounds, movable := 0, 0; ; rounds++ {
+		found, err := s.scan(ctx, t, t.shardOf(&globalindex.Place{Key: key}), shard.Range{Keys: [][]byte{key}})
+		entries := slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return !counts(e.Place.Object) })
+		if err != nil || len(entries) == 0 {
+			return nil, true, err
 		}
-		settled = settled && (f.proof != nil || len(f.rows) > 0)
+		if hasNewEntry(last, entries) {
+			rounds = 0
+		} else if rounds > movable {
+			return hits, settled, nil
+		}
+		findings, err := s.probeAll(ctx, t.Index, entries, values)
+		if err != nil {
+			return nil, false, err
+		}
+		before := hits
+		hits, settled, last = nil, true, entries
+		unproven := 0
+		for i, f := range findings {
+			hits = f.appendHits(hits, entries[i].Place)
+			if f.proof != nil {
+				s.removeLater(t.Index, *f.proof)
+			} else {
+				unproven++
+			}
+			settled = settled && (f.proof != nil || len(f.rows) > 0)
+		}
+		if len(hits) == 1 {
+			return hits, settled, nil
+		}
+		if rounds == 0 {
+			movable = min(unproven, len(entries)-1)
+		}
+		if len(hits) > 1 && slices.EqualFunc(hits, before, func(a, b globalindex.Hit) bool { return a.Place.Object == b.Place.Object }) && rounds > 0 {
+			movable = 0 // the same objects have had the key in two rounds
+		}
 	}
-	return hits, settled, nil
+}
+
+// hasNewEntry reports whether a key has got an entry between two scans, or one of its entries was renewed.
+func hasNewEntry(before, after []globalindex.Entry) bool {
+	stamps := make(map[string]globalindex.Stamp, len(before))
+	for _, e := range before {
+		stamps[e.Place.Object] = e.Stamp
+	}
+	return slices.ContainsFunc(after, func(e globalindex.Entry) bool {
+		stamp, known := stamps[e.Place.Object]
+		return !known || stamp != e.Stamp
+	})
 }

@@ -3,6 +3,8 @@
 //	service.go     the Service, and how it finds the record of an index
 //	calls.go       calling shards and objects
 //	claim.go       granting the keys of unique indexes; outages.go makes that fail quickly
+//	rivals.go      other writes of the same keys
+//	facts.go       confirming what a transaction has observed; survey.go finds the owners of its keys
 //	send.go        passing the changes of an object to the shards
 //	lookup.go      lookups; page.go has pages
 //	prune.go       removing the entries of rows that are gone
@@ -234,6 +236,10 @@ func (s *Service) Read(ctx context.Context, r *globalindex.Read) (result globali
 	switch r.Verb {
 	case globalindex.Lookup:
 		result.Hits, err = s.lookUp(ctx, r)
+	case globalindex.Owners:
+		result.Survey, err = s.owners(ctx, r)
+	case globalindex.Confirm:
+		result.Survey, err = s.confirmFacts(ctx, r)
 	case globalindex.Page:
 		result, err = s.page(ctx, r)
 	case globalindex.Describe:

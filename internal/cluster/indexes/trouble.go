@@ -50,6 +50,9 @@ func (c *ClaimCounts) add(r *round) {
 		c.Granted.Add(int64(len(r.claims) - len(r.refused)))
 	}
 	for _, verdict := range r.refused {
+		if verdict == globalindex.ErrContended { // the claim is made again
+			continue
+		}
 		if globalindex.IsUnavailable(verdict) {
 			c.Unavailable.Add(1)
 		} else {

@@ -5,10 +5,11 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A Key is one in a unique index.
-type Key struct{ Index, Key string }
+type Key = typedef.IndexKey
 
 // A Claim asks for a key that a command has put into a unique index.
 type Claim struct {
@@ -17,6 +18,9 @@ type Claim struct {
 	Transaction [16]byte // whose step the command is, or zero
 	// Unrecorded says that only this build has the index, as far as the object knows. Unchecked says that the object has not indexed all its rows yet.
 	Unrecorded, Unchecked bool
+	// Moves says that the key comes from another object of the transaction. The claim is granted beside that object's entry,
+	// and the coordinator confirms that the object gives up the key.
+	Moves bool
 }
 
 // Claims are what must be granted before the entry of an evaluation is proposed. The commands have run as if they were.
@@ -26,6 +30,8 @@ type Claims struct {
 	Life         uint64
 	Policy       Version // that the object follows
 	Keys         []Claim
+	// Relied are refused claims after which a command has gone on. Their keys must still be taken once the others are granted.
+	Relied []Claim
 	// Doubtful says that the object may never get some of the keys, because a command has failed or a transaction is undecided.
 	Doubtful bool
 	// Trial asks only whether the keys are taken, and claims nothing.
@@ -35,6 +41,12 @@ type Claims struct {
 // Verdicts say which keys were refused, and with which error. The next evaluation of the same commands returns those errors.
 type Verdicts struct {
 	Refused map[Key]error
+	Owners  map[Key]string // of the keys that are taken
+	Free    map[Key]bool   // the keys that no other object had when it last found one taken
+	// Old says that some verdicts may be older than the commands, so each one that a command meets must be confirmed.
+	Old bool
+	// Await is set if a key is contended. It calls done, from any goroutine, when the other writes have ended or have taken too long.
+	Await func(done func(ended bool))
 	// Again asks for another evaluation even if nothing was refused.
 	Again bool
 	// Rounds counts the evaluations so far, and Exhausted refuses all other keys.
@@ -50,6 +62,30 @@ func (v *Verdicts) Refuse(k Key, err error) {
 	v.Refused[k], v.Again = err, true
 }
 
+// RefuseFor adds the verdict on a key that an object has, or gets in the claimant's own transaction.
+func (v *Verdicts) RefuseFor(owner string, k Key, err error) {
+	if v.Owners == nil {
+		v.Owners = make(map[Key]string)
+	}
+	v.Owners[k] = owner
+	v.Refuse(k, err)
+}
+
+// Recalled returns the verdicts with which a command that has waited runs again, or nil. One that searches for a free key then
+// need not try all taken keys again, one after another.
+func (v *Verdicts) Recalled() *Verdicts {
+	old := &Verdicts{Old: true}
+	for k, owner := range v.Owners {
+		if err := v.Refused[k]; errors.Is(err, tables.ErrDuplicate) && !errors.Is(err, ErrSibling) {
+			old.RefuseFor(owner, k, err)
+		}
+	}
+	if len(old.Owners) == 0 {
+		return nil
+	}
+	return old
+}
+
 // Of returns the error for a claim, or nil if it may be made. v may be nil.
 func (v *Verdicts) Of(c *Claim) error {
 	if v == nil {
@@ -59,8 +95,10 @@ func (v *Verdicts) Of(c *Claim) error {
 	switch twice, isTwice := err.(*takenTwice); {
 	case err == nil && v.Exhausted:
 		return Unavailable(c.Index, "commands have tried too many keys that are taken")
+	case c.Moves && (!IsUnavailable(err) || errors.Is(err, ErrContended)): // the verdict is on the claim of another command
+		return nil
 	case isTwice && twice.transaction != c.Transaction: // that transaction may fail, and leave the key free
-		return Unavailable(c.Index, "another write is about to take the key")
+		return ErrContended
 	}
 	return err
 }
@@ -69,7 +107,9 @@ func (v *Verdicts) Of(c *Claim) error {
 var (
 	// ErrUnavailable means that nobody can tell now whether a key is free.
 	ErrUnavailable = fmt.Errorf("%w", tables.ErrIndexNotReady)
-	// ErrSibling means that another object of the same transaction takes the key.
+	// ErrContended is ErrUnavailable because of a write that has not ended yet. The claimant waits for it, and runs again.
+	ErrContended = fmt.Errorf("another write is about to take or free a key of a global index: %w", ErrUnavailable)
+	// ErrSibling means that another object of the same transaction takes or frees the key.
 	ErrSibling = fmt.Errorf("%w", tables.ErrDuplicate)
 )
 

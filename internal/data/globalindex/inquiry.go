@@ -23,6 +23,10 @@ type Probe struct {
 	Shape  Shape   `msgpack:"s"`
 	Places []Place `msgpack:"p"`
 	Rows   bool    `msgpack:"r,omitempty"` // the answer has the rows themselves
+	// Pending asks which writes are about to take or free the keys. Passes says that the query waits for none of them. Release 6
+	// ignores both.
+	Pending bool `msgpack:"w,omitempty"`
+	Passes  bool `msgpack:"a,omitempty"`
 }
 
 // Probed answers a Probe.
@@ -40,6 +44,10 @@ type Finding struct {
 	// Unsettled says that an absence is no proof, because a lock or a rewind may still add the row.
 	Unsettled bool `msgpack:"u,omitempty"`
 	Held      bool `msgpack:"h,omitempty"` // that lock is the one of Probed.Holder
+
+	// These answer Probe.Pending.
+	Changer []byte `msgpack:"c,omitempty"` // the first transaction whose lock takes or frees the key
+	Leaving bool   `msgpack:"l,omitempty"` // the object's next entry frees the key, and may have taken effect already
 }
 
 // A Row is one that was found.
@@ -98,6 +106,7 @@ var inquiryHead = append([]byte{byte(len(Reserved))}, Reserved...)
 const (
 	forCaller byte = iota
 	forUpkeep
+	forWriter // see Probe.Passes
 )
 
 // Query returns the inquiry as a query.
@@ -105,6 +114,8 @@ func (q Inquiry) Query() []byte {
 	purpose := forUpkeep
 	if q.Probe != nil && q.Probe.Rows {
 		purpose = forCaller
+	} else if q.Probe != nil && q.Probe.Passes {
+		purpose = forWriter
 	}
 	return InquiryFormat.Append(append(append(make([]byte, 0, 192), inquiryHead...), purpose), q)
 }
@@ -121,4 +132,9 @@ func IsInquiry(query []byte) bool { return bytes.HasPrefix(query, inquiryHead) }
 // IsUpkeep reports whether a query is an inquiry that reads no rows for a caller. Such a query does not count as a use of its object.
 func IsUpkeep(query []byte) bool {
 	return len(query) > len(inquiryHead) && query[len(inquiryHead)] == forUpkeep && IsInquiry(query)
+}
+
+// PassesLocks reports whether a query is a probe that Passes. It does not count as a use of its object either.
+func PassesLocks(query []byte) bool {
+	return len(query) > len(inquiryHead) && query[len(inquiryHead)] == forWriter && IsInquiry(query)
 }

@@ -30,6 +30,11 @@ const (
 	CatchUp
 	// Describe returns the Written of the index with the name in Shape. Release 6 rejects it.
 	Describe
+	// Owners finds the objects that have the keys of some Facts. Only Confirm makes its answer certain. It is refused as invalid
+	// without feature.TrackedKeys.
+	Owners
+	// Confirm checks that there is one moment during the read at which all Facts are true.
+	Confirm
 )
 
 // A Read is what a caller asks of an index. It travels as a query to the group Reserved, and the node that gets it answers.
@@ -41,6 +46,7 @@ type Read struct {
 	Span      *Span    `msgpack:"r,omitempty"`
 	Including []string `msgpack:"i,omitempty"` // objects whose changes the index must have first
 	Skip      []string `msgpack:"x,omitempty"` // objects that a Lookup ignores
+	Facts     *Facts   `msgpack:"a,omitempty"`
 	// Prefix hides all objects whose names do not begin with it. A node sets it for the token of a client.
 	Prefix string `msgpack:"p,omitempty"`
 	// Fresh makes the node catch up with the catalog before it answers a Describe.
@@ -77,8 +83,9 @@ func (s *Span) Contains(p *Place) bool {
 
 // A Result answers a Read.
 type Result struct {
-	Hits []Hit  `msgpack:"h"`
-	Next *Place `msgpack:"n,omitempty"` // nil if nothing follows
+	Hits   []Hit   `msgpack:"h"`
+	Next   *Place  `msgpack:"n,omitempty"` // nil if nothing follows
+	Survey *Survey `msgpack:"s,omitempty"`
 	// NotReady says why the index cannot answer. Its text names no object.
 	NotReady string   `msgpack:"e,omitempty"`
 	Written  *Written `msgpack:"w,omitempty"`
@@ -90,7 +97,8 @@ type Hit struct {
 	Value []byte `msgpack:"v"`
 }
 
-// The formats of reads. Misses are the lookups of a transaction function that have found nothing.
+// The formats of reads. Misses are what the coordinator of a transaction function must confirm: one read with Facts, or from
+// callers of release 6 the lookups that have found nothing.
 var (
 	readFormat   = typedef.NewFormat[Read]()
 	ResultFormat = typedef.NewFormat[Result]()
@@ -122,7 +130,8 @@ func DecodeRead(query []byte) (*Read, error) {
 // Check returns an error for a read that is past a limit, or that no program makes.
 func (r *Read) Check() error {
 	switch {
-	case r.Verb > Describe, r.Verb == Lookup && !r.Shape.Unique, (r.Verb == Page || r.Verb == CatchUp) && r.Span == nil, len(r.Skip) > typedef.MaxGroups:
+	case (r.Verb == Owners || r.Verb == Confirm) && r.Facts != nil && r.Facts.fit():
+	case r.Verb > Describe, r.Facts != nil, r.Verb == Lookup && !r.Shape.Unique, (r.Verb == Page || r.Verb == CatchUp) && r.Span == nil, len(r.Skip) > typedef.MaxGroups:
 		return fmt.Errorf("%w: this is not a read of a global index", tables.ErrInvalid)
 	case r.Verb == Page && r.Span.Limit < 1:
 		return fmt.Errorf("global index %q: %w: a page of %d rows: ask for at least one", r.Shape.Name, tables.ErrInvalid, r.Span.Limit)

@@ -26,7 +26,9 @@ type Attempt struct {
 	calls    int           // also those that have left no step
 	objects  map[string]*object
 	holds    map[string]hold
-	misses   []globalindex.Read // see lookups.go
+	keys     keyView
+	tracking tracking
+	misses   []globalindex.Read // see release6.go
 	conflict *Conflict
 	doomed   error // see Doom and Nest
 	twice    bool  // see typedef.TrialAnswer.Twice
@@ -80,7 +82,7 @@ func (a *Attempt) call(ctx context.Context, to Object, query bool, body []byte) 
 		return typedef.TrialAnswer{}, err
 	}
 	steps := append(o.steps, typedef.Step{Group: to.Name, Type: to.Type, Query: query, Body: body, Role: typedef.Succeeded})
-	answer, err := a.try(ctx, to, o, steps)
+	answer, err := a.tryWithKeys(ctx, to, o, steps)
 	if answer.Unfit && !query && !a.function.plan[to.Name].writes { // with replicas, the object finds a leader whose build has the command
 		answer.Status, o.writes = typedef.Conflicted, true
 	}
@@ -91,7 +93,7 @@ func (a *Attempt) call(ctx context.Context, to Object, query bool, body []byte) 
 		return answer, err
 	case err != nil && !missing:
 		return answer, err
-	case missing, answer.Status == typedef.Conflicted, o.absent && !answer.Absent && len(o.steps) == 0:
+	case missing, answer.Status == typedef.Conflicted, o.absent && !answer.Absent && len(o.steps) == 0, a.holds[to.Name].absent && answer.Ticket != 0 && !answer.Absent:
 		a.conflict = &Conflict{to.Name}
 		return typedef.TrialAnswer{}, a.conflict
 	}
@@ -108,15 +110,15 @@ const shortFrom, shortFromIfBusy = 2, 64
 
 // try sends the last of an object's steps.
 func (a *Attempt) try(ctx context.Context, to Object, o *object, steps typedef.Steps) (typedef.TrialAnswer, error) {
-	earlier := len(o.steps)
+	earlier, holding := len(o.steps), a.holdsAfter(to.Name)
 	if o.ticket != 0 && (earlier >= shortFromIfBusy || earlier >= shortFrom && !o.busy) {
-		answer, err := a.function.Fleet.Try(ctx, to, typedef.Trial{Steps: steps[earlier:], Ticket: o.ticket, Short: true})
+		answer, err := a.function.Fleet.Try(ctx, to, typedef.Trial{Steps: steps[earlier:], Ticket: o.ticket, Short: true, Holding: holding})
 		if answer.Status != typedef.Forgotten {
 			return answer, err
 		}
 		o.busy = true
 	}
-	return a.function.Fleet.Try(ctx, to, typedef.Trial{Steps: steps, Ticket: o.ticket})
+	return a.function.Fleet.Try(ctx, to, typedef.Trial{Steps: steps, Ticket: o.ticket, Holding: holding})
 }
 
 // open returns the object for a call, or why the call cannot be made.
@@ -124,11 +126,11 @@ func (a *Attempt) open(ctx context.Context, to Object) (*object, error) {
 	if err := a.usable(); err != nil {
 		return nil, err
 	}
+	if err := a.countCall(); err != nil {
+		return nil, err
+	}
 	o := a.objects[to.Name]
-	a.calls++
 	switch {
-	case a.calls > typedef.MaxSteps, a.calls == typedef.MaxSteps && a.function.Key != nil:
-		return nil, Misuse(fmt.Sprintf("a transaction makes at most %d calls, and its key counts as one", typedef.MaxSteps))
 	case o != nil && len(o.steps) > 0 && o.Type != to.Type:
 		return nil, Misuse(fmt.Sprintf("the transaction has called it with the type %q, and now with %q", o.Type, to.Type))
 	case o != nil:
@@ -146,6 +148,14 @@ func (a *Attempt) open(ctx context.Context, to Object) (*object, error) {
 		return nil, a.conflict
 	}
 	return o, nil
+}
+
+func (a *Attempt) countCall() error {
+	a.calls++
+	if a.calls > typedef.MaxSteps || a.calls == typedef.MaxSteps && a.function.storesValue() {
+		return Misuse(fmt.Sprintf("a transaction makes at most %d calls, and its key counts as one", typedef.MaxSteps))
+	}
+	return nil
 }
 
 func (a *Attempt) usable() error {
@@ -256,7 +266,7 @@ func (a *Attempt) unchecked(err, own error) error {
 	if ended := a.ctx.Err(); ended != nil && errors.Is(own, ended) { // it tells which object has taken the time
 		err, own = own, nil
 	}
-	return &GaveUp{Conflicts: a.function.conflicts, Err: err, Unconfirmed: own}
+	return &GaveUp{Err: err, Unconfirmed: own}
 }
 
 // commits reports whether the attempt has anything to commit, given whether its function has succeeded.

@@ -17,12 +17,15 @@ func (a *Attempt) commit(value []byte) error {
 	}
 	steps := slices.DeleteFunc(slices.Clone(a.steps), func(s typedef.Step) bool { return staysAbsent(s.Group) })
 	if key != nil {
-		steps = append(steps, typedef.Step{Group: key.Name, Type: key.Type, Query: true, Role: typedef.KeepsValue, Key: key.Text, Value: value})
+		steps = append(steps, key.Step(value))
+	}
+	if err := a.holdCreated(steps); err != nil {
+		return err
 	}
 	locked := make(map[string]bool, len(a.objects))
 	for i := range steps {
 		if s := &steps[i]; !locked[s.Group] {
-			locked[s.Group], s.Hold = true, a.holds[s.Group].id
+			locked[s.Group], s.Hold, s.Moves = true, a.holds[s.Group].id, a.keys.movesTo(s.Group)
 			if o := a.objects[s.Group]; o != nil {
 				s.Ticket = o.ticket
 			}
@@ -33,8 +36,12 @@ func (a *Attempt) commit(value []byte) error {
 			steps = append(steps, typedef.Step{Group: name, Type: a.objects[name].Type, Query: true, Role: typedef.Absent})
 		}
 	}
-	if len(a.misses) > 0 {
-		steps = append(steps, typedef.Step{Group: globalindex.Reserved, Query: true, Role: typedef.Absent, Value: globalindex.MissesFormat.Append(nil, a.misses)})
+	reads := a.misses
+	if facts := a.keys.facts(a.keys.needsFact); facts.Count() > 0 {
+		reads = []globalindex.Read{*new(facts).Read(globalindex.Confirm)}
+	}
+	if len(reads) > 0 {
+		steps = append(steps, typedef.Step{Group: globalindex.Reserved, Query: true, Role: typedef.Absent, Value: globalindex.MissesFormat.Append(nil, reads)})
 	}
 	a.release(func(name string) bool { return !locked[name] })
 	_, err := a.function.Fleet.Transact(a.ctx, steps)
@@ -56,7 +63,8 @@ const maxPasses = 3
 // check returns nil if there was a moment at which all calls would have given their answers. It takes no locks.
 //
 // An object's record covers the time from its last answer until now. So if all records are still valid, that moment is the beginning of the pass.
-// The first object of a pass needs no record, because to give the same answers at that moment is enough. Misses and absent objects have none, and go first.
+// The first object of a pass needs no record, because to give the same answers at that moment is enough. Keys and absent objects have none,
+// so if there are any, their confirmation comes first and fixes the moment.
 func (a *Attempt) check() error {
 	var absent, present []*object
 	for _, name := range slices.Sorted(maps.Keys(a.objects)) {
@@ -67,10 +75,11 @@ func (a *Attempt) check() error {
 		}
 	}
 	for pass := 1; ; pass++ {
-		if err := a.checkMisses(); err != nil {
+		fixed, err := a.checkFacts(absent)
+		if err != nil {
 			return err
 		}
-		changed, err := a.checkInOrder(slices.Concat(absent, present))
+		changed, err := a.checkInOrder(present, fixed)
 		switch {
 		case err != nil:
 			return err
@@ -85,8 +94,32 @@ func (a *Attempt) check() error {
 	}
 }
 
-// checkInOrder returns an object after the first one that has changed, but still gives the same answers.
-func (a *Attempt) checkInOrder(objects []*object) (changed *object, err error) {
+// checkFacts confirms the keys and the absent objects, and reports whether there are any.
+func (a *Attempt) checkFacts(absent []*object) (some bool, err error) {
+	facts := a.keys.facts(func(k *uniqueKey) bool { return k.observed })
+	for _, o := range absent {
+		facts.Absent = append(facts.Absent, o.Name)
+	}
+	if facts.Count()+len(a.misses) == 0 {
+		return false, nil
+	}
+	if a.tracking != untracked {
+		found, err := a.survey(a.ctx, globalindex.Confirm, facts)
+		if err == nil && found.Changed != "" {
+			err = &Conflict{found.Changed}
+		}
+		if !a.isRefusedByRelease6(err) {
+			return true, err
+		}
+	}
+	if err = a.checkMisses(); err == nil {
+		_, err = a.checkInOrder(absent, true)
+	}
+	return true, err
+}
+
+// checkInOrder returns an object that has changed, but still gives the same answers. The first one may do so unless the moment is fixed.
+func (a *Attempt) checkInOrder(objects []*object, fixed bool) (changed *object, err error) {
 	for i, o := range objects {
 		answer, err := a.function.Fleet.Try(a.ctx, o.Object, typedef.Trial{Mode: typedef.Check, Steps: o.steps, Ticket: o.ticket})
 		missing, wasMissing := answer.Status == typedef.Missing, len(o.steps) == 0
@@ -96,9 +129,12 @@ func (a *Attempt) checkInOrder(objects []*object) (changed *object, err error) {
 		case missing != wasMissing, answer.Status == typedef.Conflicted, !missing && answer.Absent != o.absent:
 			return nil, &Conflict{o.Name}
 		case answer.Status == typedef.Renewed:
-			if o.ticket = answer.Ticket; i > 0 || len(a.misses) > 0 {
+			if o.ticket = answer.Ticket; i > 0 || fixed {
 				changed = o
 			}
+		}
+		if i < len(objects)-1 {
+			a.progress(answer.Time)
 		}
 	}
 	return changed, nil
@@ -106,6 +142,7 @@ func (a *Attempt) checkInOrder(objects []*object) (changed *object, err error) {
 
 // checkKey makes sure that the function has not seen the changes of another call with its key.
 func (a *Attempt) checkKey() error {
+	a.releaseAll() // the lookup may wait for a transaction
 	_, stored, err := a.function.lookUp(a.ctx)
 	if stored {
 		return &Conflict{a.function.Key.Name}

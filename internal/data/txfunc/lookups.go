@@ -3,29 +3,19 @@ package txfunc
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
-// A lookup in a unique index that finds a row becomes a query of that row's object, so the commit validates it like any other call. One that finds nothing
-// is a miss. Each object of the type that the function calls then gets a query that shows that it lacks the key, before its other calls. For all other
-// objects, the miss is confirmed like an absent object, after the transaction's own objects are locked.
-
 // ErrIndexBehind is returned for an object that cannot answer a lookup yet.
-var ErrIndexBehind = errors.New("an object has not indexed its rows yet")
+var ErrIndexBehind = errors.New("an object has not indexed its rows yet, or several rows have the key")
 
-// GivenTwice is the error of a lookup whose key the function has put into several objects.
-type GivenTwice struct{ Index string }
-
-func (g *GivenTwice) Error() string {
-	return fmt.Sprintf("global index %q: the transaction has put the key into several objects", g.Index)
-}
-
-// LookUp makes a globalindex.Lookup a part of the attempt. of has the type of the objects, and no name.
+// LookUp makes a globalindex.Lookup a part of the attempt. of has the type of the objects, and no name. It counts as one call.
+//
+// A lookup that finds a row becomes a query of that row's object, so the commit validates it like any other call. One that finds
+// nothing becomes a fact.
 func (a *Attempt) LookUp(ctx context.Context, of Object, read globalindex.Read) ([]globalindex.Hit, error) {
 	if err := a.mu.LockWithin(ctx); err != nil {
 		return nil, &GaveUp{Object: globalindex.Reserved, Err: err}
@@ -34,56 +24,42 @@ func (a *Attempt) LookUp(ctx context.Context, of Object, read globalindex.Read) 
 	if err := a.usable(); err != nil {
 		return nil, err
 	}
-	own := a.objectsOf(of.Type)
-	if key := a.function.Key; key != nil && key.Type == of.Type && a.objects[key.Name] == nil { // the commit locks it too
-		own = append(own, key.Name)
-	}
-	for asked := false; ; asked = true {
-		var found []globalindex.Hit
-		for _, of.Name = range own {
-			hits, err := a.probe(ctx, of, &read)
-			if len(hits) > 0 && !asked { // only the index knows whether it is ready, and whether other rows have the key too
-				_, err = a.function.Fleet.LookUp(ctx, &read)
-			}
-			if err != nil {
-				return nil, err
-			}
-			found = append(found, hits...)
-		}
-		if len(found) > 1 { // the claims of an object come only with the commit, so its commands do not notice the keys of the function's other objects
-			return nil, &GivenTwice{read.Shape.Name}
-		} else if len(found) == 1 {
-			return found, nil
-		}
-		read.Skip = a.objectsOf(of.Type)
-		hits, err := a.function.Fleet.LookUp(ctx, &read)
-		if err != nil {
+	x := a.keys.index(of.Type, read.Shape)
+	k := x.key(string(read.Key))
+	if a.tracking != untracked && !(k.known && x.ready) {
+		switch err := a.findOwners(ctx, x, []*uniqueKey{k}, true); {
+		case a.isRefusedByRelease6(err):
+			a.tracking = untracked
+		case err != nil:
 			return nil, err
 		}
-		if len(hits) == 0 {
-			a.misses = append(a.misses, read)
-			return nil, nil
-		}
-		own = []string{hits[0].Place.Object} // this ends, since an attempt has a limited number of objects
 	}
-}
-
-// objectsOf returns the names of the objects of a type that the attempt has called.
-func (a *Attempt) objectsOf(typeName string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.objects)), func(name string) bool {
-		o := a.objects[name]
-		return o.Type != typeName || len(o.steps) == 0 && !o.absent
-	})
-}
-
-// probe asks one object for the key of a lookup.
-func (a *Attempt) probe(ctx context.Context, to Object, read *globalindex.Read) ([]globalindex.Hit, error) {
-	if err := a.probeMisses(ctx, to); err != nil {
+	if a.tracking == untracked {
+		return a.lookUpUntracked(ctx, of, read)
+	}
+	owners := slices.DeleteFunc(a.keys.ownersNow(k), func(name string) bool { return name == globalindex.Hidden })
+	switch len(owners) {
+	case 0:
+		k.observed = true
+		return nil, a.countCall()
+	case 1:
+		of.Name = owners[0]
+		hits, err := a.ask(ctx, of, &read)
+		if err == nil && len(hits) == 0 {
+			a.conflict = &Conflict{globalindex.Reserved}
+			return nil, a.conflict
+		}
+		return hits, err
+	}
+	// The owners were asked at slightly different times, so the key may only have moved. A lookup fails if it has duplicates.
+	if _, err := a.function.Fleet.ReadIndex(ctx, &read); err != nil {
 		return nil, err
 	}
-	return a.ask(ctx, to, read)
+	a.conflict = &Conflict{globalindex.Reserved}
+	return nil, a.conflict
 }
 
+// ask reads the row with the key of a lookup from one object.
 func (a *Attempt) ask(ctx context.Context, to Object, read *globalindex.Read) ([]globalindex.Hit, error) {
 	place := globalindex.Place{Key: read.Key, Object: to.Name}
 	answer, err := a.call(ctx, to, true, globalindex.Inquiry{Probe: &globalindex.Probe{Shape: read.Shape, Places: []globalindex.Place{place}, Rows: true}}.Query())
@@ -100,38 +76,4 @@ func (a *Attempt) ask(ctx context.Context, to Object, read *globalindex.Read) ([
 		return []globalindex.Hit{{Place: place, Value: rows[0].Value}}, nil
 	}
 	return nil, nil
-}
-
-// probeMisses comes before each call. It makes sure that an object which is new to the attempt lacks the keys of its misses.
-func (a *Attempt) probeMisses(ctx context.Context, to Object) error {
-	for i := range a.misses {
-		miss := &a.misses[i]
-		if miss.Type != to.Type || slices.Contains(miss.Skip, to.Name) {
-			continue
-		}
-		hits, err := a.ask(ctx, to, miss)
-		if err != nil {
-			return err
-		}
-		if len(hits) > 0 {
-			a.conflict = &Conflict{to.Name}
-			return a.conflict
-		}
-		miss.Skip = append(miss.Skip, to.Name)
-	}
-	return nil
-}
-
-// checkMisses returns a *Conflict if a row has got the key of a miss.
-func (a *Attempt) checkMisses() error {
-	for i := range a.misses {
-		hits, err := a.function.Fleet.LookUp(a.ctx, &a.misses[i])
-		if err != nil {
-			return err
-		}
-		if len(hits) > 0 {
-			return &Conflict{hits[0].Place.Object}
-		}
-	}
-	return nil
 }

@@ -28,13 +28,13 @@ type Object struct {
 type Fleet interface {
 	// Try sends a trial. If there is no such group, the answer is Missing, and the error is the one for the function.
 	Try(context.Context, Object, typedef.Trial) (typedef.TrialAnswer, error)
-	// LookUp makes a globalindex.Lookup outside of the transaction.
-	LookUp(context.Context, *globalindex.Read) ([]globalindex.Hit, error)
-	// Transact commits steps, or takes or releases holds. The error is a *Conflict if the function must run again. That of a commit can be a *Gone.
+	// ReadIndex reads a global index outside of the transaction. An index that is not ready is an error.
+	ReadIndex(context.Context, *globalindex.Read) (globalindex.Result, error)
+	// Transact commits steps, or manages holds. The error is a *Conflict if the function must run again. That of a commit can be a *Gone.
 	Transact(context.Context, typedef.Steps) (results [][]byte, err error)
 }
 
-// A Conflict ends an attempt.
+// A Conflict ends an attempt. Its Object is globalindex.Reserved if the cause is a unique key.
 type Conflict struct{ Object string }
 
 func (c *Conflict) Error() string { return fmt.Sprintf("group %q: %s", c.Object, typedef.Conflict) }
@@ -51,6 +51,17 @@ func (g *Gone) Error() string { return g.Err.Error() }
 type Key struct {
 	Object
 	Text string
+	// Listed replaces Text if the function stands in for listed steps, whose key the Fleet adds to the commit. See typedef.Concludes.
+	Listed string
+}
+
+// Step returns the step that stores a value under the key.
+func (k *Key) Step(value []byte) typedef.Step {
+	s := typedef.Step{Group: k.Name, Type: k.Type, Query: true, Role: typedef.KeepsValue, Key: k.Text, Value: value}
+	if k.Listed != "" {
+		s.Role, s.Seen = typedef.Concludes, []byte(k.Listed)
+	}
+	return s
 }
 
 // A Function is one call of group.Atomically.
@@ -64,6 +75,7 @@ type Function struct {
 	unique    uint64           // see nextHoldID
 	patience  int              // how many more attempts take no holds
 	overruns  int              // attempts that have had a conflict in spite of a hold
+	exhausted int              // those of them that had used all its time
 	plan      map[string]claim // what the next attempt holds
 	contended map[string]claim // the objects that have had conflicts
 	rehearsed bool             // see typedef.TrialAnswer.Twice
@@ -79,6 +91,7 @@ type claim struct {
 type GaveUp struct {
 	Object      string // may be empty if Err names one
 	Conflicts   int
+	Overran     bool // some of them came after a hold had ended
 	Err         error
 	Unconfirmed error // what the last run has returned, if anything
 }
@@ -86,18 +99,29 @@ type GaveUp struct {
 func (e *GaveUp) Error() string { return e.Err.Error() }
 func (e *GaveUp) Unwrap() error { return e.Err }
 
+// ErrTooSlow ends a function that has twice used all the time of its holds, and has then had a conflict.
+var ErrTooSlow = errors.New("its function takes too long for objects that other calls keep changing")
+
 // errRehearsed ends the first attempt in a fleet for tests.
 var errRehearsed = errors.New("the function runs once more")
 
 // Run runs the function until it commits or fails. If the key has a value already, Run returns that, and stored is true.
 func (f *Function) Run(ctx context.Context) (value []byte, stored bool, err error) {
+	value, stored, err = f.run(ctx)
+	if gaveUp, is := err.(*GaveUp); is {
+		gaveUp.Conflicts, gaveUp.Overran = f.conflicts, f.overruns > 0
+	}
+	return value, stored, err
+}
+
+func (f *Function) run(ctx context.Context) (value []byte, stored bool, err error) {
 	f.patience = optimisticAttempts
 	for last := ""; ; {
 		if err := ctx.Err(); err != nil {
-			return nil, false, &GaveUp{Object: last, Conflicts: f.conflicts, Err: err}
+			return nil, false, &GaveUp{Object: last, Err: err}
 		}
 		if value, stored, err = f.lookUp(ctx); err != nil {
-			return nil, false, &GaveUp{Object: f.Key.Name, Conflicts: f.conflicts, Err: err}
+			return nil, false, &GaveUp{Object: f.Key.Name, Err: err}
 		} else if stored {
 			return value, true, nil
 		}
@@ -113,6 +137,12 @@ func (f *Function) Run(ctx context.Context) (value []byte, stored bool, err erro
 			}
 			f.learn(a, last)
 			f.report(last)
+			if f.exhausted == 2 {
+				return nil, false, &GaveUp{Object: last, Err: ErrTooSlow}
+			}
+			if last == globalindex.Reserved && f.patience <= 0 {
+				a.awaitKeys()
+			}
 		}
 	}
 }
@@ -120,8 +150,10 @@ func (f *Function) Run(ctx context.Context) (value []byte, stored bool, err erro
 // ErrKeyReused is returned for a key that belongs to another kind of call.
 var ErrKeyReused = errors.New("the key was reused")
 
+func (f *Function) storesValue() bool { return f.Key != nil && f.Key.Listed == "" }
+
 func (f *Function) lookUp(ctx context.Context) (value []byte, stored bool, err error) {
-	if f.Key == nil {
+	if !f.storesValue() {
 		return nil, false, nil
 	}
 	switch a, err := f.Fleet.Try(ctx, f.Key.Object, typedef.Trial{Mode: typedef.LookUp, Key: f.Key.Text}); {
@@ -142,11 +174,14 @@ func (f *Function) learn(a *Attempt, cause string) {
 	if o != nil && f.Key != nil && f.Key.Name == cause {
 		o.writes = true // the key, so the commit needs its replicas
 	}
-	switch {
-	case a.holds[cause].id != nil:
+	switch h := a.holds[cause]; {
+	case h.id != nil && !h.afterCalls:
 		// The function has outlasted its hold. It tries without one for longer each time, so that a slow function does not keep stopping others.
 		f.patience = 1 << min(f.overruns, 10)
 		f.overruns++
+		if h.renewal == typedef.HoldExhausted {
+			f.exhausted++
+		}
 	case o != nil && o.ticket == 0 && o.writes:
 		f.patience = 0 // only an object with replicas can keep a record, and a hold gives it those
 	}

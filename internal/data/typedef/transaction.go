@@ -14,6 +14,8 @@ import (
 const (
 	MaxGroups = 64
 	MaxSteps  = 1024
+	// ownSteps is the room for the steps that a commit adds to the calls of a function.
+	ownSteps = 2
 )
 
 // A Step is one command or query of a transaction.
@@ -32,6 +34,21 @@ type Step struct {
 	Hold   []byte `msgpack:"h,omitempty"` // the ID of the hold whose place the transaction takes
 	Key    string `msgpack:"y,omitempty"` // see KeepsValue, also for Value
 	Value  []byte `msgpack:"v,omitempty"`
+
+	// Tracked says that the caller keeps track of the unique keys that the step uses, and that Seen covers them. It needs
+	// feature.TrackedKeys, like the next two fields.
+	Tracked bool       `msgpack:"u,omitempty"`
+	Refused []IndexKey `msgpack:"d,omitempty"` // the keys for which the step gets ErrDuplicate
+	Moves   []IndexKey `msgpack:"m,omitempty"` // in a group's first step: the keys that it gets from other groups
+
+	// Groups names the transaction's groups. The coordinator sets it in the first listed step of a prepare, which has no others.
+	Groups []string `msgpack:"n,omitempty"`
+}
+
+// An IndexKey is an encoded key in a unique global index.
+type IndexKey struct {
+	Index string `msgpack:"i"`
+	Key   string `msgpack:"k"`
 }
 
 // Steps are those of a transaction.
@@ -64,7 +81,11 @@ func (all Steps) Of(group string) (own Steps, positions []int) {
 
 // Check returns an error if there are no steps, or too many.
 func (all Steps) Check() error {
-	if len(all) == 0 || len(all) > MaxSteps {
+	limit := MaxSteps
+	if len(all) > 0 && all[0].Role != Listed {
+		limit += ownSteps
+	}
+	if len(all) == 0 || len(all) > limit {
 		return fmt.Errorf("a transaction has 1 to %d steps, this one has %d", MaxSteps, len(all))
 	}
 	if len(all) > MaxGroups && len(all.Groups()) > MaxGroups {
@@ -83,7 +104,9 @@ func (all Steps) rolesFit() bool {
 		switch {
 		case role >= roles, role != Listed && all[i].isInternal():
 			return false
-		case first == Listed || first == Release, role == Listed || role.ManagesHolds():
+		case len(all[i].Moves) > 0 && all[len(all)-1].Role != Absent: // the coordinator would not confirm the move
+			return false
+		case first == Listed || first.NamesHolds(), role == Listed || role.ManagesHolds():
 			if role != first {
 				return false
 			}
@@ -91,7 +114,7 @@ func (all Steps) rolesFit() bool {
 			return false
 		}
 	}
-	return first != Absent && (first == Release || !first.ManagesHolds() || len(all) == 1)
+	return first != Absent && (first.NamesHolds() || !first.ManagesHolds() || len(all) == 1)
 }
 
 // count returns how many steps a group has.
@@ -147,6 +170,9 @@ func (o Outcome) ForCaller(text string, id errorid.ID) Outcome {
 
 // IsConflict reports whether an outcome, as a caller gets it, says that a transaction function must run again.
 func (o Outcome) IsConflict() bool { return o.Failed && string(o.Failure) == Conflict }
+
+// IsKeyConflict is IsConflict for a conflict over a unique key.
+func (o Outcome) IsKeyConflict() bool { return o.Failed && string(o.Failure) == KeyConflict }
 
 // Identity returns the one that ForCaller got.
 func (o Outcome) Identity() errorid.ID {

@@ -3,6 +3,7 @@ package typedef
 import (
 	"bytes"
 	"encoding/binary"
+	"time"
 )
 
 // A Role says what a step is for. It is stored, so only append to the list. All roles but Listed need feature.TransactionFunctions.
@@ -20,7 +21,7 @@ const (
 	// KeepsValue requires that the object does not know the Key, and stores the Value under it.
 	KeepsValue
 
-	// The remaining roles do not make a transaction. They travel like one, so they are routed and authorized like one.
+	// The roles for holds do not make a transaction. They travel like one, so they are routed and authorized like one.
 
 	// Hold keeps others from changing an object for a short time. Its Value is a new HoldID, and it takes the place of
 	// the Step.Hold, if there is one. It fails with a Conflict if the caller must ask again. See HoldResult.
@@ -31,11 +32,44 @@ const (
 	HoldIfFree
 	// Release ends a hold.
 	Release
+	// Renew extends a hold. Its result is one byte, a Renewal. Nodes of release 6 refuse this role and the later ones.
+	Renew
+	// HoldNewIfFree is HoldNew, but fails with a Conflict instead of waiting.
+	HoldNewIfFree
+
+	// Concludes marks a function that stands in for listed steps with an idempotency key. Its Value is their encoded Outcome,
+	// and its Seen the hash of their encoding. It is the last step of the first group.
+	Concludes
 	roles
 )
 
 // ManagesHolds reports whether a step takes or releases a hold.
-func (r Role) ManagesHolds() bool { return r >= Hold }
+func (r Role) ManagesHolds() bool { return r >= Hold && r <= HoldNewIfFree }
+
+// NamesHolds reports whether a step is about a hold that exists. Many such steps can travel together.
+func (r Role) NamesHolds() bool { return r == Release || r == Renew }
+
+// CreatesObject reports whether a hold creates its object if there is none.
+func (r Role) CreatesObject() bool { return r == HoldNew || r == HoldNewIfFree }
+
+// Waits reports whether a hold waits for a busy object.
+func (r Role) Waits() bool { return r == Hold || r == HoldNew }
+
+// A hold lasts for HoldTime after it was taken or renewed, and for MaxHoldTime in total. That is well below the time after
+// which a waiting transaction is aborted. Safety depends on neither.
+const (
+	HoldTime    = time.Second
+	MaxHoldTime = 5 * time.Second
+)
+
+// A Renewal is the answer to a Renew.
+type Renewal uint8
+
+const (
+	HoldLost      Renewal = iota // the object is no longer held, or nobody knows
+	HoldExtended                 // it is held for another HoldTime
+	HoldExhausted                // it is held until MaxHoldTime is over, which is sooner
+)
 
 // HasOperation reports whether a step runs a command or query.
 func (r Role) HasOperation() bool { return r <= Rejected }
@@ -70,6 +104,9 @@ func ReadHoldResult(b []byte) (id []byte, at int64) {
 // Conflict is the text of the failure of a step whose object no longer is as a transaction function has seen it.
 const Conflict = "another call has changed what the transaction has read"
 
+// KeyConflict is Conflict for a unique key that other objects have taken or freed. Only Tracked steps fail with it.
+const KeyConflict = "another call has taken or freed a key that the transaction has used"
+
 // Upgrading is the text of the error for a transaction function in a fleet that still has nodes of release 5.
 const Upgrading = "group.Atomically needs a release after 5 on all nodes: finish the upgrade"
 
@@ -93,11 +130,18 @@ type Trial struct {
 	Key    string    `msgpack:"y,omitempty"`
 	// Short says that a Try has only its new step. The leader knows the earlier ones by the Ticket, or answers Forgotten.
 	Short bool `msgpack:"h,omitempty"`
+	// Listed says that the function stands in for listed steps. The Result of a Failed step is then its encoded Outcome.
+	Listed bool `msgpack:"l,omitempty"`
+	// Holding says that the function holds other objects, so a Try must not wait for a transaction.
+	Holding bool `msgpack:"o,omitempty"`
 
 	// The first trial after a conflict reports it to the node that gets the call, for traces and metrics. Only the caller knows of all conflicts.
 	Conflict string `msgpack:"c,omitempty"` // the object
 	Attempt  int    `msgpack:"n,omitempty"` // that the conflict has ended, from 1
 }
+
+// Tracked reports whether the steps are.
+func (t *Trial) Tracked() bool { return len(t.Steps) > 0 && t.Steps[len(t.Steps)-1].Tracked }
 
 // Operation returns the name under which a trial appears in traces and among the slow calls.
 func (t *Trial) Operation() string {
@@ -143,6 +187,13 @@ type TrialAnswer struct {
 	Absent bool `msgpack:"a,omitempty"` // the object does not exist yet, so the steps ran on a new state
 	Unfit  bool `msgpack:"u,omitempty"` // the step has Failed because the build of the node cannot read it
 	Twice  bool `msgpack:"2,omitempty"` // the fleet is one for tests, and asks to run each function twice
+
+	Time int64 `msgpack:"t,omitempty"` // of the answer, in ns since 1970; 0 from release 6
+
+	// Tracked confirms Step.Tracked. Without it, the leader has checked the step's keys itself, and the next fields are empty.
+	Tracked bool   `msgpack:"k,omitempty"`
+	Keys    []byte `msgpack:"y,omitempty"` // in globalindex.UsesFormat, if the step has used any
+	Ended   bool   `msgpack:"e,omitempty"` // the steps have ended the object
 }
 
 var (
@@ -185,7 +236,7 @@ func (s *Step) isInternal() bool { return len(s.Body) > 0 && s.Body[0] == 0 }
 
 // Settle completes the last step of a Try with its answer.
 func (s *Step) Settle(a TrialAnswer) {
-	if s.Seen = a.Seen; a.Status == Failed && !s.Query {
+	if s.Seen, s.Tracked = a.Seen, a.Tracked; a.Status == Failed && !s.Query {
 		s.Role, s.Query = Rejected, true
 	}
 }

@@ -26,7 +26,7 @@ func acceptMisses(s *typedef.Step, rights httpapi.Rights) *callstream.Failure {
 		return invalidCall("these are not the lookups of group.Atomically")
 	}
 	for i := range misses {
-		if misses[i].Verb != globalindex.Lookup {
+		if verb := misses[i].Verb; verb != globalindex.Lookup && (verb != globalindex.Confirm || len(misses) > 1) || misses[i].Check() != nil {
 			return invalidCall("these are not the lookups of group.Atomically")
 		}
 		if refusal := narrowRead(&misses[i], rights); refusal != nil {
@@ -40,8 +40,27 @@ func acceptMisses(s *typedef.Step, rights httpapi.Rights) *callstream.Failure {
 // narrowRead hides the objects that the caller may not reach.
 func narrowRead(r *globalindex.Read, rights httpapi.Rights) *callstream.Failure {
 	r.Prefix = rights.Prefix
+	if r.Facts != nil {
+		return acceptFacts(r.Facts, rights)
+	}
 	for _, name := range append([]string{rights.Prefix + "*"}, r.Including...) {
 		if err := rights.Allow(name, r.Type); err != nil {
+			return forbidden(err)
+		}
+	}
+	return nil
+}
+
+// acceptFacts checks that the caller may reach the types and the absent names of some facts. As from ErrDuplicate, it learns that a
+// key is taken outside its prefix, but not by which object.
+func acceptFacts(f *globalindex.Facts, rights httpapi.Rights) *callstream.Failure {
+	for _, x := range f.Indexes {
+		if err := rights.Allow(rights.Prefix+"*", x.Type); err != nil {
+			return forbidden(err)
+		}
+	}
+	for _, name := range f.Absent {
+		if err := rights.AllowName(name); err != nil {
 			return forbidden(err)
 		}
 	}

@@ -23,8 +23,10 @@ func (m *Metrics) CountConflict(now time.Time, object string) {
 
 // CountHold counts a hold if an encoded outcome has the ID of one. That of a release, or for a busy or absent object, has none.
 func (m *Metrics) CountHold(outcome []byte) {
-	if o, err := typedef.OutcomeFormat.Borrow(outcome); err == nil && !o.Failed && len(o.Results) == 1 && len(o.Results[0]) > 0 {
-		m.holds.Add(1)
+	if o, err := typedef.OutcomeFormat.Borrow(outcome); err == nil && !o.Failed && len(o.Results) == 1 {
+		if id, _ := typedef.ReadHoldResult(o.Results[0]); id != nil {
+			m.holds.Add(1)
+		}
 	}
 }
 

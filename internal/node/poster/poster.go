@@ -129,8 +129,32 @@ func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...p
 
 // ReadIndex implements coordinator.IndexPoster.
 func (p *Poster) ReadIndex(ctx context.Context, r *globalindex.Read) (globalindex.Result, error) {
-	return p.Indexes.Read(ctx, r)
+	if !p.isReady() {
+		if err := p.Exec.Await(ctx, 0, p.Ready); err != nil {
+			return globalindex.Result{}, err
+		}
+	}
+	answer, err := p.Indexes.Answer(ctx, r.Query()) // this node may have no copy of the catalog
+	if err != nil {
+		return globalindex.Result{}, err
+	}
+	return globalindex.ResultFormat.Decode(answer)
 }
+
+// Query implements coordinator.TrialPoster.
+func (p *Poster) Query(ctx context.Context, to coordinator.Address, query []byte) ([]byte, error) {
+	o := calloption.Options{Type: to.Type, Token: httpapi.TokenOf(ctx)}
+	if t := p.Types[to.Type]; t != nil && to.Create {
+		o.OnDemand = OnDemandOf(t)
+	}
+	return p.Router.Query(ctx, p.Exec.Now(), to.Name, query, func(calloption.Options) calloption.Options { return o })
+}
+
+// Scope implements coordinator.ScheduledPoster.
+func (p *Poster) Scope() *scheduler.Scope { return p.Exec }
+
+// Rand implements coordinator.ScheduledPoster.
+func (p *Poster) Rand(n int) int { return p.Router.Rand(n) }
 
 // Within returns a poster that limits the time for the beginning of a transaction.
 func (p *Poster) Within(timeout time.Duration) coordinator.Poster {

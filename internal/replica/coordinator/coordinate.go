@@ -49,7 +49,8 @@ type coordination struct {
 	each   Each
 	name   string
 	lock   transaction.Lock
-	parts  []*part // by name, and then those that must be absent
+	steps  typedef.Steps
+	parts  []*part // by name, and then one with the steps that lock nothing
 }
 
 // prepareAll asks the participants until all are locked, or the first one that is not has failed. It returns false if the transaction is decided already.
@@ -64,19 +65,27 @@ func (c *coordination) prepareAll(ctx context.Context) (undecided bool, err erro
 	if c.lock.Conflict != "" {
 		c.releaseLater(ctx)
 	}
-	for p := c.next(); p != nil; p = c.next() {
-		c.await(ctx, p)
+	for next := c.next(); len(next) > 0; next = c.next() {
+		_ = c.each(len(next), len(next), func(i int) error {
+			c.await(ctx, next[i], len(next) == 1)
+			return nil
+		})
 	}
 	return true, nil
 }
 
-// next returns the first participant that is not locked, or nil if the outcome is known.
-func (c *coordination) next() *part {
+// next returns the first participant that is not locked, or none if the outcome is known. If a function holds that one and those after
+// it, they need no turn, and next returns them all. Otherwise the later holds would run out.
+func (c *coordination) next() []*part {
 	i := slices.IndexFunc(c.parts, func(p *part) bool { return p.vote != voteLocked })
 	if i < 0 || c.parts[i].vote == voteFailed {
 		return nil
 	}
-	return c.parts[i]
+	end := i
+	for end < len(c.parts) && len(c.parts[end].steps[0].Hold) > 0 && c.parts[end].steps[0].Role != typedef.Absent {
+		end++
+	}
+	return c.parts[i:max(end, i+1)]
 }
 
 // releaseLater gives up the locks of the parallel attempt after the conflict. A participant that misses this learns it when it inquires.
@@ -92,25 +101,29 @@ func release(ctx context.Context, p Poster, id protocol.ID, participant string) 
 	return err
 }
 
-// await prepares a participant, and waits for its lock. One that has a lock although its answer was lost asks for the decision by itself.
-func (c *coordination) await(ctx context.Context, p *part) {
+// await prepares a participant, and waits for its lock if it may. One that has a lock although its answer was lost asks for the decision by itself.
+func (c *coordination) await(ctx context.Context, p *part, waits bool) {
 	ctx, cancel := c.poster.WithTimeout(ctx, PrepareTimeout)
 	defer cancel()
-	if err := c.prepare(ctx, p); err != nil {
+	if err := c.prepare(ctx, p, waits); err != nil {
 		p.vote, p.outcome = voteFailed, transaction.Failure(0, abortReason(err))
 	}
 }
 
 // prepare asks for a vote. A group is created only now that all earlier names have succeeded: it must not take the last room of a type from one of them.
-func (c *coordination) prepare(ctx context.Context, p *part) error {
+func (c *coordination) prepare(ctx context.Context, p *part, waits bool) error {
 	if p.steps[0].Role == typedef.Absent {
-		return c.confirmAbsent(ctx, p)
+		return c.confirmFacts(ctx, p)
 	}
 	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: true}, protocol.Request{
-		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Reply: string(p.steps[0].Hold), Body: typedef.StepsFormat.Append(nil, p.steps),
+		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Brief: !waits, Reply: string(p.steps[0].Hold), Body: typedef.StepsFormat.Append(nil, p.steps),
 	})
 	if err != nil {
 		return err
+	}
+	if a.Status == protocol.StatusBusy { // its hold has ended
+		p.vote, p.outcome = voteFailed, transaction.Conflict(0)
+		return nil
 	}
 	o, err := typedef.OutcomeFormat.Decode(a.Body)
 	fitsSteps := o.Step >= 0 && o.Step < len(p.steps) && (o.Failed || len(o.Results) == len(p.steps))

@@ -47,8 +47,9 @@ type errand struct {
 	running, done bool
 	direct        bool            // Courier.runDirect takes care of this decision, which the ledger may not have yet
 	queued        <-chan struct{} // of a direct transaction, see awaitQueued
-	retryAt       int64           // monotonic, like the next
-	failedAt      int64           // 0 if the last attempt has succeeded
+	foundAt       int64           // monotonic, like the next two
+	retryAt       int64
+	failedAt      int64 // 0 if the last attempt has succeeded
 	failures      int
 	trouble       Trouble
 	delivery      Delivery // all so far
@@ -147,7 +148,7 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 func (a *agent) errand(key errandKey, pause time.Duration) *errand {
 	e := a.errands[key]
 	if e == nil {
-		e = &errand{retryAt: a.now + int64(pause), trouble: Trouble{Group: a.self.Name, Type: a.self.Type, Other: key.other}}
+		e = &errand{foundAt: a.now, retryAt: a.now + int64(pause), trouble: Trouble{Group: a.self.Name, Type: a.self.Type, Other: key.other}}
 		a.errands[key] = e
 	}
 	e.look = a.looks
@@ -190,10 +191,10 @@ func (a *agent) lookAtLock(s *rsm.State, known []protocol.ID) {
 	if holder == (protocol.ID{}) {
 		return
 	}
-	if s.Summary().ReadsWait && !transaction.Coordinates(&s.Ledger) { // reads also wait for a coordinator that has looked up keys
+	if s.Summary().ReadsWait && !transaction.Coordinates(&s.Ledger) { // reads also wait for a coordinator that confirms facts
 		pause = inquireAfter
 	} else if holder.IsHold() {
-		pause = holdTime
+		pause = typedef.HoldTime
 	}
 	e := a.errand(errandKey{id: holder}, pause)
 	if !a.isDue(e) {

@@ -5,7 +5,8 @@
 //	in_flight.go  which transactions are direct, and which group coordinates them
 //	direct.go     a direct transaction from its beginning to its end; poll.go locks its participants
 //	coordinate.go how an ordered transaction locks its participants
-//	holds.go      the holds and the absent groups of transaction functions
+//	transact.go   the part of the caller's node; as_function.go runs listed steps that share unique keys
+//	holds.go      the holds of transaction functions; facts.go confirms what they cannot lock
 //	courier.go    which groups have errands
 //	errands.go    when each errand of a group runs
 //	debts.go      what a group must do before it is removed
@@ -16,13 +17,9 @@ package coordinator
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/base/binfmt"
-	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -141,83 +138,6 @@ func Cancel(ctx context.Context, p Poster, from, to string, number uint64) (int,
 	return int(result.Value.Number), result.Err
 }
 
-// ErrLeftUndecided is among the causes if a caller has given up while the coordinator was waiting for the votes of the other groups.
-var ErrLeftUndecided = errors.New("the transaction had begun, and was waiting for its other groups")
-
-// Transact is the caller's part of a transaction whose steps are encoded in body. It returns the encoded typedef.Outcome, or a *group.CallError.
-func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, error) {
-	failed := func(name string, outcome group.Outcome, err error) ([]byte, error) {
-		failure := &group.CallError{Op: "transaction", Group: name, Outcome: outcome, Err: err}
-		if call, ok := errors.AsType[*group.CallError](err); ok { // its id is that of only a part
-			failure.Attempts, failure.Err = call.Attempts, call.Err
-		}
-		return nil, failure
-	}
-	steps, err := typedef.StepsFormat.Borrow(body)
-	if err == nil {
-		err = steps.Check()
-	}
-	if err != nil {
-		return failed("", group.Final, fmt.Errorf("%w: %w", group.ErrInvalidArgument, err))
-	}
-	names := steps.Groups()
-	name := names[0]
-	if steps[0].Role.ManagesHolds() {
-		outcome, err := manageHolds(ctx, p, steps)
-		if err != nil {
-			return failed(name, group.NotProposed, err)
-		}
-		return typedef.OutcomeFormat.Append(nil, outcome), nil
-	}
-	begin, err := protocol.Keyed(protocol.RequestBegin, key, body)
-	if err != nil {
-		return failed(name, group.Final, err)
-	}
-	if begin.Brief && !slices.ContainsFunc(steps, func(s typedef.Step) bool { return !s.Query }) {
-		begin.ID, begin.Brief, begin.Previous = protocol.ID{}, false, 0 // to read again does no harm
-	}
-	coordinator, result := transactDirectly(ctx, p, begin, steps, names)
-	if coordinator != "" {
-		name = coordinator
-	} else {
-		own, _ := steps.Of(name)
-		begin.Reply = string(own[0].Hold)
-		result = p.Post(ctx, Address{Name: name, Type: own[0].Type, Create: true}, begin)[0]
-	}
-	if errors.Is(result.Err, group.ErrSessionExpired) { // also from a brief key that has not kept the results
-		return failed(name, group.Unknown, result.Err)
-	}
-	if result.Err != nil {
-		return failed(name, group.OutcomeOf(result.Err), result.Err)
-	}
-	if id := result.Value.Body; result.Value.Status == protocol.StatusPending && len(id) == len(protocol.ID{}) {
-		if result = p.Post(ctx, Address{Name: name}, protocol.Request{Kind: protocol.RequestCollect, ID: protocol.ID(id)})[0]; result.Err != nil {
-			if call, ok := errors.AsType[*group.CallError](result.Err); ok && (ctx.Err() != nil || errors.Is(call, context.DeadlineExceeded)) {
-				call.Err = fmt.Errorf("%w; %w", call.Err, ErrLeftUndecided)
-			}
-			return failed(name, group.Unknown, result.Err)
-		}
-	}
-	outcome, err := typedef.OutcomeFormat.Borrow(result.Value.Body)
-	if err != nil || outcome.Step < 0 || outcome.Step >= len(steps) {
-		return failed(name, group.Unknown, binfmt.ErrMalformed)
-	}
-	if !outcome.Failed && outcome.Time != 0 {
-		return typedef.OutcomeFormat.Append(nil, typedef.Outcome{Results: outcome.Results}), nil
-	} else if !outcome.Failed {
-		return result.Value.Body, nil
-	}
-	_, err = protocol.DecodeResult(outcome.Failure)
-	refusal, isOperations := errors.AsType[*group.MachineError](err)
-	if !isOperations {
-		if group.OutcomeOf(err) == group.Final {
-			return failed(steps[outcome.Step].Group, group.Final, err)
-		}
-		return failed(steps[outcome.Step].Group, group.NotProposed, err)
-	}
-	return typedef.OutcomeFormat.Append(nil, outcome.ForCaller(refusal.Text, errorid.In(refusal))), nil
-}
-
 // Coordinate prepares the participants of the transaction that holds its coordinator, and has that decide. With the same request it
 // forgets the decisions that are known to all their participants.
 func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l transaction.Lock, known []protocol.ID) error {
@@ -225,15 +145,23 @@ func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l 
 	if err != nil {
 		return err
 	}
-	c := coordination{poster: p, each: each, name: coordinator, lock: l}
-	for _, name := range all.Groups()[1:] {
+	c := coordination{poster: p, each: each, name: coordinator, lock: l, steps: all}
+	names := all.Groups()
+	for _, name := range names[1:] {
 		steps, positions := all.Of(name)
+		if steps[0].Role == typedef.Listed {
+			steps[0].Groups = names
+		}
 		c.parts = append(c.parts, &part{name: name, steps: steps, positions: positions})
 	}
+	var facts part
 	for i := range all {
 		if all[i].Role == typedef.Absent {
-			c.parts = append(c.parts, &part{name: all[i].Group, steps: all[i : i+1], positions: []int{i}})
+			facts.steps, facts.positions = append(facts.steps, all[i]), append(facts.positions, i)
 		}
+	}
+	if len(facts.steps) > 0 {
+		c.parts = append(c.parts, &facts)
 	}
 	if undecided, err := c.prepareAll(ctx); !undecided {
 		return err

@@ -3,11 +3,13 @@ package engine
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
@@ -32,6 +34,20 @@ func (e *evaluation) confirm(done *trial.Evaluation, cut uint64) {
 	if e.verdicts == nil {
 		e.verdicts = new(globalindex.Verdicts)
 	}
+	if len(done.Claims.Relied) == 0 {
+		e.claim(done, cut)
+		return
+	}
+	m.loop.call(func() {
+		if m.queue.evaluation == e {
+			m.reads.raiseBarrier(m, e)
+			e.claim(done, cut)
+		}
+	})
+}
+
+func (e *evaluation) claim(done *trial.Evaluation, cut uint64) {
+	m := e.member
 	m.host.config.Indexes.Confirm(done.Claims, e.verdicts, func() {
 		m.loop.call(func() {
 			switch q := &m.queue; {
@@ -61,23 +77,60 @@ func (e *evaluation) postponed(done *trial.Evaluation, item int) error {
 	return fmt.Errorf("group %q: %w", e.member.spec.Name, retryable.Errorf(retryable.ErrLocked, "%v", err))
 }
 
-// postpones reports whether postponed refuses any item.
+// postpones reports whether postponed refuses any item, or any is contended.
 func (e *evaluation) postpones(done *trial.Evaluation) bool {
 	for i := 0; len(done.Runs) > 0 && i < done.Items; i++ {
 		if e.postponed(done, i) != nil {
 			return true
 		}
 	}
-	return false
+	return len(done.Contended) > 0
 }
 
-// postpone refuses such items, and reports whether there were any. The evaluation must then be dropped.
+// postpone removes such items, and reports whether there were any. The evaluation must then be dropped.
 func (q *proposalQueue) postpone(e *evaluation, done *trial.Evaluation) bool {
 	if !e.postpones(done) {
 		return false
 	}
-	q.refuseSome(func(i int) error { return e.postponed(done, i) })
+	if len(done.Contended) > 0 {
+		q.stepAside(e, done.Contended)
+	} else {
+		q.refuseSome(func(i int) error { return e.postponed(done, i) })
+	}
 	return true
+}
+
+// stepAside takes the items at some positions out of the queue until the other writes of their keys have ended. The object goes on
+// meanwhile, since those writes may need it. The rest of the evaluation runs next by itself, so that later items cannot starve it.
+func (q *proposalQueue) stepAside(e *evaluation, positions []int) {
+	m := e.member
+	var aside []proposal
+	kept := q.waiting[:0]
+	for i, p := range q.waiting {
+		if _, contended := slices.BinarySearch(positions, i); contended {
+			aside, q.waitingBytes = append(aside, p), q.waitingBytes-len(p.item.Body)-logentry.ItemOverhead
+		} else {
+			kept = append(kept, p)
+		}
+	}
+	clear(q.waiting[len(kept):])
+	q.waiting, q.repeated = kept, int32(len(e.items)-len(aside))
+	aside[0].verdicts = e.verdicts.Recalled()
+	resume := func(ended bool) {
+		for i := range aside {
+			if p := &aside[i]; ended {
+				p.locked = true
+				m.host.Calls.offer(m.spec.Group, p)
+			} else {
+				p.done(nil, fmt.Errorf("group %q: %w", m.spec.Name, retryable.Errorf(retryable.ErrLocked, "%v", globalindex.ErrContended)))
+			}
+		}
+	}
+	if e.verdicts.Await != nil {
+		e.verdicts.Await(resume)
+	} else { // the other write is a transaction in this very evaluation
+		resume(false)
+	}
 }
 
 // checkClaims finishes a trial whose calls take keys. If one is taken, the trial runs again.

@@ -98,11 +98,17 @@ func (q *proposalQueue) evaluate(m *member) bool {
 	if n == 0 {
 		return true
 	}
+	if q.repeated > 0 {
+		n, q.repeated = min(n, int(q.repeated)), 0
+	}
 	n, _ = fitting(q.waiting[:n])
 	e := newEvaluation(m, n)
 	e.now, e.rules = m.stamp(), m.nextRules()
 	for i := range e.items {
 		e.items[i], e.locks = q.waiting[i].item, e.locks || q.waiting[i].wantsLock()
+		if p := &q.waiting[i]; p.verdicts != nil && m.reaches(feature.TrackedKeys) {
+			e.verdicts, p.verdicts = p.verdicts, nil
+		}
 	}
 	q.evaluation = e
 	m.applier.Do(e.run)

@@ -36,6 +36,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -69,6 +70,8 @@ type HostConfig struct {
 	OnErrands func(g ident.GroupID, name, typeName string, urgent bool)
 	// OnDirect gets the direct transactions that groups led here coordinate, and reports whether it takes them. It must not block.
 	OnDirect func(*coordinator.Parked) bool
+	// OnRenewHold answers a request that protocol.Request.RenewsHold, for a hold that exists. It must not block.
+	OnRenewHold func(ident.GroupID, protocol.ID) protocol.Status
 	// OnDiskFailure is called once if the node's log or store fails. The host has stopped all members, and the process
 	// should end.
 	OnDiskFailure func(error)

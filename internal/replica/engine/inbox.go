@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
@@ -38,12 +39,13 @@ type proposal struct {
 	done      func(result []byte, err error)
 	trace     func(*timing.Call) // see Proposal.Trace
 	evaluated *inflight.Evaluated
-	direct    *parked.Transaction // nil unless it has come as a protocol.RequestDirect
-	received  int64               // monotonic; 0 unless it comes from Propose
-	deadline  int64               // monotonic; 0 for none. See Proposal.Timeout
-	checked   bool                // see member.check
-	hasTerms  bool                // see member.admit
-	locked    bool                // it has waited for a transaction
+	direct    *parked.Transaction   // nil unless it has come as a protocol.RequestDirect
+	verdicts  *globalindex.Verdicts // nil unless it has stepped aside
+	received  int64                 // monotonic; 0 unless it comes from Propose
+	deadline  int64                 // monotonic; 0 for none. See Proposal.Timeout
+	checked   bool                  // see member.check
+	hasTerms  bool                  // see member.admit
+	locked    bool                  // it has waited for a transaction
 	// See lock_queue.go.
 	request     protocol.RequestKind
 	holdsOthers bool

@@ -46,7 +46,7 @@ func (m *member) tellTime() {
 // grantUnderLease grants queries without asking a quorum, and reports whether it could.
 func (rs *reads) grantUnderLease(m *member, waiters []func(ReadGrant, error)) bool {
 	until, index, ledger := m.core.LeaseUntil(), m.core.LeaseIndex(), m.applier.Ledger()
-	if until <= m.loop.now() || index == 0 || index > m.appliedAt || ledger.ReadsWait {
+	if until <= m.loop.now() || index == 0 || index > m.appliedAt || ledger.ReadsWait || rs.barrier != nil {
 		return false
 	}
 	rs.last++ // it counts as work, so the member stays awake
@@ -66,7 +66,7 @@ func (rs *reads) awaitUnderLease(m *member, waiters []func(ReadGrant, error)) bo
 		return false
 	}
 	rs.renewLease(m)
-	rs.rounds = append(rs.rounds, readRound{id: rs.last, index: m.core.LeaseIndex(), allowed: true, waiters: waiters, began: now, allowedAt: now})
+	rs.rounds = append(rs.rounds, readRound{id: rs.last, index: m.core.LeaseIndex(), allowed: true, waiters: waiters, barrier: rs.barrier, began: now, allowedAt: now})
 	rs.answerReads(m)
 	return true
 }

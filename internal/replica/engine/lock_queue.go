@@ -90,6 +90,20 @@ func (q *proposalQueue) dropAbandonedHolds() {
 	})
 }
 
+// renewsHold answers a proposal if it renews a hold. That needs no entry, because only the leader's courier ends a hold that is overdue.
+func (m *member) renewsHold(p *proposal) bool {
+	_, r, _ := protocol.ReadItem(p.item.Body)
+	if !r.RenewsHold() {
+		return false
+	}
+	status := protocol.StatusBusy
+	if renew := m.host.config.OnRenewHold; renew != nil && m.applier.Ledger().Holder == r.ID {
+		status = renew(m.spec.Group, r.ID)
+	}
+	p.done(protocol.StatusResult(status), nil)
+	return true
+}
+
 // order sorts the proposals for the next entry, and returns how many of them it may have.
 func (q *proposalQueue) order(m *member) int {
 	q.dropAbandonedHolds()

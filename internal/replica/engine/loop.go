@@ -394,6 +394,7 @@ func (l *eventLoop) flush() {
 			continue
 		}
 		m.tellTime()
+		m.reads.checkBarrier(m)
 		m.queue.proposeWaiting(m)
 		m.reads.startReads(m)
 		if m.inflight.Rare() && m.queue.lockedAt != m.core.LastIndex() { // the release of a lock follows soon

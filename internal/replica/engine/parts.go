@@ -78,6 +78,7 @@ type loader struct {
 // Calls passes commands, queries and watches to the members. A call that waits is kept by its member.
 type Calls struct {
 	*shared
+	versions  *Versions
 	clock     *Clock
 	directory *Directory
 	loader    *loader
@@ -140,7 +141,7 @@ func (h *Host) connect() *Host {
 	h.loader = loader{shared: s, host: h, clock: clock, health: health, directory: directory, loadWorkers: workers.NewPool()}
 	l.saver = saver{workers: s.snapshotWorkers, manual: s.config.Manual}
 	l.connectTails()
-	h.Calls = Calls{shared: s, clock: clock, directory: directory, loader: l}
+	h.Calls = Calls{shared: s, versions: &h.Versions, clock: clock, directory: directory, loader: l}
 	h.Snapshots = Snapshots{shared: s, health: health, loader: l, streams: snapshotlimit.NewLimiter(s.exec)}
 	h.Maintenance = Maintenance{shared: s, clock: clock, health: health, directory: directory, loader: l}
 	h.Maintenance.Eraser = erasure.New(h.Maintenance.erasureHost())

@@ -203,6 +203,7 @@ type proposalQueue struct {
 	evaluation   *evaluation  // of the first ones in waiting, see evaluate.go
 	open         parked.Group // the direct transactions that are open
 	lockedAt     uint64       // the index of the last entry that may have locked the object
+	repeated     int32        // limits the items of the next evaluation, unless it is 0. See stepAside
 	confirming   bool         // see directCoordinator.Confirm
 	gathering    bool         // the member is in eventLoop.gathering
 	tooLarge     bool         // the group is too large to become an object
@@ -232,7 +233,7 @@ func (q *proposalQueue) mustGather(m *member) bool {
 
 // wait lets a proposal wait for the next entry. It refuses it if too many wait, as they may while a command of an object runs.
 func (q *proposalQueue) wait(m *member, p *proposal, size int) {
-	if q.intercepts(m, p) {
+	if q.intercepts(m, p) || p.hold && m.renewsHold(p) {
 		return
 	}
 	if len(q.waiting) == 0 {

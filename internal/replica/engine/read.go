@@ -37,13 +37,14 @@ type ReadGrant struct {
 type readKind uint8
 
 const (
-	readQuery    readKind = iota // until the index is applied, and a transaction that holds the object is decided
-	readForPeer                  // as readQuery, but a follower answers
-	readForWatch                 // as readQuery, but always granted on the event loop
-	readForScan                  // as readQuery, but it is no use of the group, and always asks a majority
-	readConfirm                  // until the index is applied
-	readProbe                    // for nothing
-	readForTrial                 // only until a transaction that holds the object is decided. It asks no majority, so its grant allows no query
+	readQuery     readKind = iota // until the index is applied, and a transaction that holds the object is decided
+	readForPeer                   // as readQuery, but a follower answers
+	readForWatch                  // as readQuery, but always granted on the event loop
+	readForScan                   // as readQuery, but it is no use of the group, and always asks a majority
+	readConfirm                   // until the index is applied
+	readProbe                     // for nothing
+	readForTrial                  // only until a transaction that holds the object is decided. It asks no majority, so its grant allows no query
+	readForWriter                 // as readForScan, but only until the index is applied. See globalindex.Probe.Passes
 )
 
 // awaitsDecision reports whether a round of this kind waits for a transaction that holds the object. Reads for peers and watches join the rounds of queries.
@@ -52,7 +53,7 @@ func (k readKind) awaitsDecision() bool {
 }
 
 func (k readKind) startsOwnRound() bool {
-	return k == readProbe || k == readForScan || k == readForTrial
+	return k == readProbe || k == readForWriter || k == readForScan || k == readForTrial
 }
 
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query. Under a lease, it usually does so
@@ -64,6 +65,8 @@ func (h *Calls) GrantFor(g ident.GroupID, query []byte, done func(ReadGrant, err
 	kind := readQuery
 	if globalindex.IsUpkeep(query) {
 		kind = readForScan
+	} else if globalindex.PassesLocks(query) {
+		kind = readForWriter
 	}
 	h.grant(g, kind, done)
 }
@@ -210,6 +213,8 @@ type reads struct {
 	last    uint64 // id of the newest round
 	allDue  int64  // monotonic time from which a round asks all followers, see askAllEvery
 
+	barrier *readBarrier // nil unless an entry takes effect before it is committed
+
 	standing atomic.Pointer[standingGrant] // any goroutine may read it
 }
 
@@ -234,7 +239,8 @@ type readRound struct {
 	waiters []func(ReadGrant, error)
 
 	kind     readKind
-	lockedAt uint64 // see waitsForDecision
+	lockedAt uint64       // see waitsForDecision
+	barrier  *readBarrier // that was there when the round began
 
 	began, allowedAt int64 // monotonic times
 }
@@ -282,7 +288,7 @@ func (rs *reads) startRound(m *member, waiters []func(ReadGrant, error), kind re
 		answerAll(waiters, ReadGrant{}, m.refusal(err))
 		return
 	}
-	rs.rounds = append(rs.rounds, readRound{id: rs.last, waiters: waiters, kind: kind, began: m.loop.now()})
+	rs.rounds = append(rs.rounds, readRound{id: rs.last, waiters: waiters, kind: kind, barrier: rs.barrier, began: m.loop.now()})
 }
 
 func (rs *reads) readReady(m *member, r consensus.ReadReady) {
@@ -299,7 +305,7 @@ func (rs *reads) readReady(m *member, r consensus.ReadReady) {
 func (rs *reads) answerReads(m *member) {
 	kept := rs.rounds[:0]
 	for _, b := range rs.rounds {
-		if !b.allowed || b.kind != readProbe && (b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger())) {
+		if !b.allowed || b.kind != readProbe && (b.waitsAtBarrier() || b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger())) {
 			kept = append(kept, b)
 			continue
 		}
@@ -320,7 +326,7 @@ func (rs *reads) failReads(err error) {
 	for _, b := range append(rs.rounds, readRound{waiters: rs.arrived}) {
 		answerAll(b.waiters, ReadGrant{}, err)
 	}
-	rs.rounds, rs.arrived = nil, nil
+	rs.rounds, rs.arrived, rs.barrier = nil, nil, nil
 }
 
 // QueryNew answers a query from the state of a new machine, for a group that does not exist.

@@ -43,6 +43,7 @@ func (h *Calls) Try(g ident.GroupID, query []byte, left func() error, trace func
 		done(nil, protocol.ErrBadRequest)
 		return
 	}
+	h.limitTracking(&t)
 	r := &trialRun{calls: h, query: query, trial: t, left: left, trace: trace, done: done, received: scheduler.Elapsed(h.exec)}
 	// The commit or a check validates what a call has read, so it needs no quorum. It only waits for a prepared transaction, which would make it conflict.
 	m, err := h.leading(g)
@@ -50,10 +51,17 @@ func (h *Calls) Try(g ident.GroupID, query []byte, left func() error, trace func
 		h.Grant(g, r.granted)
 		return
 	}
-	if m.traffic.Add(h.exec.Monotonic(), 0, 1); m.applier.Ledger().ReadsWait {
+	if m.traffic.Add(h.exec.Monotonic(), 0, 1); m.applier.Ledger().ReadsWait && !t.Holding {
 		h.grant(g, readForTrial, r.granted)
 	} else {
 		r.granted(ReadGrant{member: m}, nil)
+	}
+}
+
+// limitTracking declines to track the keys of an object's first call during an upgrade from release 6.
+func (h *Calls) limitTracking(t *typedef.Trial) {
+	if t.Mode == typedef.Try && len(t.Steps) == 1 && !t.Short && h.versions.FleetHas(feature.TransactionFunctions) && !h.versions.FleetHas(feature.TrackedKeys) {
+		t.Steps[0].Tracked = false
 	}
 }
 
@@ -141,13 +149,20 @@ func (h *Calls) TryNew(name, typeName string, query []byte, absent bool) (answer
 	if !known || !ok {
 		return nil, known, protocol.ErrBadRequest
 	}
+	h.limitTracking(&t)
+	var indexes *globalindex.Policy
+	if x := h.config.Indexes; x != nil && t.Tracked() {
+		if p := x.Policy(typeName, 0); p != nil && len(p.Indexes) > 0 { // a new fleet is about to record those of this build
+			indexes = p
+		}
+	}
 	var a typedef.TrialAnswer
 	h.calls.Run(0, name, applier.OnStuck(nil), func(slot *watchdog.Slot) {
 		if len(t.Steps) > 0 {
 			slot.Set(watchdog.Query, []byte(typedef.Operation(t.Steps[len(t.Steps)-1].Body)), 0)
 		}
 		var cause error
-		a, cause, err = rsm.TryNew(typ, name, h.clock.Now(), t, absent)
+		a, cause, err = rsm.TryNew(typ, name, h.clock.Now(), t, absent, indexes)
 		h.appliers.LogPanic(typeName, name, cause)
 	})
 	return typedef.TrialAnswerFormat.Append(nil, a), true, err

@@ -17,20 +17,28 @@ import (
 
 var errUpgrading = fmt.Errorf("%w: %s", group.ErrInvalidArgument, typedef.Upgrading)
 
-// awaitFunctions returns an error unless all nodes know transaction functions. It waits while this node's copy of the catalog is missing or behind,
-// and while a new fleet has not agreed on its version.
+// awaitFunctions is AwaitFeature for transaction functions.
 func (r *Router) awaitFunctions(ctx context.Context, deadline time.Time) error {
 	if r.Versions.FleetHas(feature.TransactionFunctions) {
 		return nil
 	}
 	ctx, cancel := scheduler.WithDeadline(ctx, r.Exec, deadline)
 	defer cancel()
+	return r.AwaitFeature(ctx, feature.TransactionFunctions, errUpgrading)
+}
+
+// AwaitFeature returns the error upgrading unless all nodes have a feature. It waits while this node's copy of the catalog is missing or
+// behind, and while a new fleet has not agreed on its version.
+func (r *Router) AwaitFeature(ctx context.Context, f feature.Feature, upgrading error) error {
+	if r.Versions.FleetHas(f) {
+		return nil
+	}
 	for round := 0; ; round++ {
 		switch err := r.CatchUp(ctx); {
-		case r.Versions.FleetHas(feature.TransactionFunctions):
+		case r.Versions.FleetHas(f):
 			return nil
 		case err == nil && r.Versions.FleetHas(feature.History):
-			return errUpgrading
+			return upgrading
 		}
 		if err := r.Backoff(ctx, round, nil); err != nil {
 			return fmt.Errorf("%w; this node does not know the cluster version yet", err)

@@ -64,6 +64,21 @@ func (m *Machine) total() int { return m.groups.count + m.apart.Len() + m.ended.
 func (m *Machine) Find(name string) (*Group, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	return m.findLocked(name)
+}
+
+// FindAll is Find for several names at one moment. A name without a group has nil.
+func (m *Machine) FindAll(names []string) []*Group {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	all := make([]*Group, len(names))
+	for i, name := range names {
+		all[i], _ = m.findLocked(name)
+	}
+	return all
+}
+
+func (m *Machine) findLocked(name string) (*Group, bool) {
 	if g, ok := m.groupNamed(name); ok {
 		return g, true
 	}

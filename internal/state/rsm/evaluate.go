@@ -1,12 +1,14 @@
 package rsm
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
@@ -40,8 +42,6 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 	e := s.newEvaluator(l, now, items, allRuns)
 	e.open(data)
 	defer e.close()
-	s.attempts().Watch(&e.Draft)
-	defer s.attempts().Watched(&e.Draft)
 
 	items = e.spareUnused(items)
 	if rises := e.raiseRules(items); rises && s.Ledger.Dormant() { // the version changes such a group, see followRules
@@ -62,6 +62,11 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 	}
 	done := e.Evaluation
 	done.Claims = e.indexes.Claims()
+	if done.Claims != nil && len(done.Claims.Relied) > 0 {
+		s.openNotes().early = &trial.Early{Index: s.Index + 1, Changes: bytes.Clone(e.ChangedRows(trial.Mark{})), Ends: e.Ended()}
+	} else if s.notes != nil {
+		s.notes.early = nil
+	}
 	if len(items) == 0 || !e.Empty() {
 		done.Entry = e.Encode()
 	}
@@ -102,7 +107,7 @@ func (s *State) newEvaluator(l trial.Leader, now int64, items []protocol.Item, a
 	e.state = s
 	d.State, d.Leader, d.AllRuns = s.parts(), l, allRuns
 	d.Wall, d.Now = max(s.Time, now), max(s.Time, now)
-	if timeline.OnlySettles(items) {
+	if timeline.OnlySettles(items) || feature.TrackedKeys.In(s.Rules) && transaction.StopsTime(&s.Ledger, items) {
 		d.Now = s.Time
 	}
 	d.Meta = s.Meta(s.Index + 1)
@@ -162,6 +167,7 @@ func (e *evaluator) add(it *protocol.Item) bool {
 	if !phase.IsClosed() && !e.admitted(it, action) { // a closed group only refuses, so nothing has to wait
 		return false
 	}
+	before := e.Mark()
 	switch {
 	case it.Kind != protocol.ItemCommand && it.Kind != protocol.ItemRequest:
 		e.AppendControl(it)
@@ -171,6 +177,9 @@ func (e *evaluator) add(it *protocol.Item) bool {
 		e.addRequest(it, action)
 	default:
 		e.addCommand(it, action)
+	}
+	if e.Refused(before, globalindex.ErrContended) != nil {
+		e.Contended = append(e.Contended, e.Items)
 	}
 	return true
 }

@@ -53,6 +53,7 @@ type State struct {
 type leaderNotes struct {
 	rehearsal transaction.Rehearsal
 	attempts  attempt.Records
+	early     *trial.Early
 }
 
 func (s *State) openNotes() *leaderNotes {
@@ -116,9 +117,13 @@ func (s *State) Meta(index uint64) group.Meta {
 
 // parts returns what the stages work on.
 func (s *State) parts() trial.State {
+	var early *trial.Early
+	if s.notes != nil {
+		early = s.notes.early
+	}
 	return trial.State{
 		Identity: &s.Identity, Build: &s.Build, Life: &s.Life, Object: s.Object, Ledger: &s.Ledger,
-		Timers: &s.Timers, Effects: &s.Effects, Index: s.Index, Time: s.Time,
+		Timers: &s.Timers, Effects: &s.Effects, Index: s.Index, Time: s.Time, Early: early,
 	}
 }
 

@@ -1,11 +1,12 @@
 package rsm
 
 import (
+	"hash/crc32"
+
 	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
-	"hash/crc32"
 )
 
 // Summary is what the engine must know of the ledger between two entries.
@@ -33,7 +34,7 @@ func (s *State) Summary() Summary {
 	}
 	sum := Summary{Holder: l.Holder(), Dormant: l.Dormant(), Life: l.Life(), Frozen: l.Frozen()}
 	coordinates, unreported := transaction.Coordinates(l), s.Unreported() != 0
-	sum.ReadsWait = l.Locked() && !sum.Holder.IsHold() && (!coordinates || transaction.LooksUp(l))
+	sum.ReadsWait = l.Locked() && !sum.Holder.IsHold() && (!coordinates || transaction.ConfirmsFacts(l))
 	sum.Errands = (l.HasErrands() || unreported) && s.Sealed == 0
 	sum.Urgent = coordinates || sum.Holder.IsHold() || l.Count(ledger.RecordPair)+l.Count(ledger.RecordClosing) > 0 || unreported
 	sum.Policy = crc32.ChecksumIEEE(l.Get(ledger.IndexesKey))

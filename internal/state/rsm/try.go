@@ -1,11 +1,13 @@
 package rsm
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
@@ -45,7 +47,11 @@ func (s *State) Try(l trial.Leader, now int64, t typedef.Trial) (a typedef.Trial
 	defer e.close()
 	defer e.MakesNoEntry()
 	e.raiseRules(nil)
+	if t.Tracked() {
+		e.indexes.AdoptIfNew()
+	}
 	a, cause = s.openNotes().attempts.Try(&e.Draft, t)
+	a.Time = now
 	if l.Claims != nil {
 		*l.Claims = e.indexes.Claims()
 	}
@@ -55,8 +61,9 @@ func (s *State) Try(l trial.Leader, now int64, t typedef.Trial) (a typedef.Trial
 	return a, cause, s.Object.RowsErr()
 }
 
-// TryNew is Try for an object that has no replicas yet. absent says that it does not exist at all.
-func TryNew(typ group.Type, name string, now time.Time, t typedef.Trial, absent bool) (a typedef.TrialAnswer, cause, err error) {
+// TryNew is Try for an object that has no replicas yet. absent says that it does not exist at all. indexes is the fleet's policy for the
+// type, or nil for the indexes that this build declares.
+func TryNew(typ group.Type, name string, now time.Time, t typedef.Trial, absent bool, indexes *globalindex.Policy) (a typedef.TrialAnswer, cause, err error) {
 	var s State
 	s.Init(program.Identity{Name: name, Type: typ, KnownRules: feature.Newest}, group.Config{}, 0, now.UnixNano())
 	s.Begin()
@@ -68,9 +75,9 @@ func TryNew(typ group.Type, name string, now time.Time, t typedef.Trial, absent 
 	for t.Mode == typedef.Try && t.Ticket == 0 && len(t.Steps) > 1 && t.Steps[0].Query {
 		t.Steps = t.Steps[1:] // likewise for a call that has changed nothing
 	}
-	if a, cause, err = s.Try(trial.Leader{}, now.UnixNano(), t); fromNew {
+	if a, cause, err = s.Try(trial.Leader{Indexes: indexes}, now.UnixNano(), t); fromNew {
 		a.Status = typedef.Answered
 	}
-	a.Ticket, a.Absent, a.Unfit = 0, absent, program.IsUnreadable(cause)
+	a.Ticket, a.Absent, a.Unfit = 0, absent, program.IsUnreadable(cause) || indexes != nil && errors.Is(cause, group.ErrStateMismatch)
 	return a, cause, err
 }

@@ -187,7 +187,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "read-answered-before-its-index-is-applied", Hazard: 18, File: "internal/replica/engine/read.go",
-		Old: "(b.index > m.appliedAt || b.waitsForDecision", New: "(b.waitsForDecision",
+		Old: "b.index > m.appliedAt || b.waitsForDecision", New: "b.waitsForDecision",
 		CaughtBy: simulated,
 	},
 	{

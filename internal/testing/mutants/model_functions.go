@@ -1,13 +1,14 @@
 package mutants
 
 const (
-	functionCommit  = "internal/data/txfunc/commit.go"
-	functionAttempt = "internal/data/txfunc/attempt.go"
-	functionRecords = "internal/state/rsm/attempt/records.go"
-	functionRun     = "internal/state/rsm/attempt/run.go"
-	functionSteps   = "internal/state/rsm/transaction/function.go"
-	functionReads   = "internal/state/rsm/trial/reads.go"
-	rowReads        = "internal/data/rows/reads.go"
+	functionCommit   = "internal/data/txfunc/commit.go"
+	functionAttempt  = "internal/data/txfunc/attempt.go"
+	functionRecords  = "internal/state/rsm/attempt/records.go"
+	functionRun      = "internal/state/rsm/attempt/run.go"
+	functionSteps    = "internal/state/rsm/transaction/function.go"
+	functionReads    = "internal/state/rsm/trial/reads.go"
+	coordinatorFacts = "internal/replica/coordinator/facts.go"
+	rowReads         = "internal/data/rows/reads.go"
 )
 
 // functionMutants are bugs of transaction functions.
@@ -35,8 +36,8 @@ var functionMutants = []Mutant{
 		"if again, err = a.finish(nil, false); err == nil {", "if err == nil {", "Grouptest", "functions"),
 	foundByModel("function-that-reads-is-not-checked", functionAttempt,
 		"\tdefault:\n\t\terr = a.check()", "\tcase !succeeded:\n\t\terr = a.check()", "Grouptest", "functions"),
-	foundByModel("function-absence-is-not-confirmed", "internal/replica/coordinator/holds.go",
-		"ErrWrongType):\n\t\tp.vote, p.outcome = voteFailed,", "ErrWrongType):\n\t\tp.vote, _ = voteLocked,", "Grouptest", "functions,ending"),
+	foundByModel("function-absence-is-not-confirmed", coordinatorFacts,
+		"facts.Absent = append(facts.Absent, s.Group)", "continue", "Grouptest", "functions,ending"),
 	foundByModel("function-key-is-not-reserved", functionSteps,
 		"} else if known {", "} else if known && false {", "Grouptest", "functions,keys"),
 	foundByModel("function-key-is-not-kept", "internal/state/rsm/transaction/steps.go",
@@ -54,16 +55,16 @@ var functionMutants = []Mutant{
 	foundByModel("function-redo-doubles-messages", functionReads,
 		"r.err = r.Send(m)", "_ = r.Send(m)\n\t\tr.err = r.Send(m)", "Grouptest", "functions,messages"),
 	foundByModel("function-commit-keeps-its-second-run", functionRun,
-		"\td.RollBack(before)\n\tr := rs.valid(", "\t_ = before\n\tr := rs.valid(", "Grouptest", "functions,messages"),
+		"\td.RollBack(before)\n\tr, sibling := rs.valid(", "\t_ = before\n\tr, sibling := rs.valid(", "Grouptest", "functions,messages"),
 	foundByModel("function-trial-leaks-its-changes", functionRun,
 		"\td.EndHolding(before)\n", "", "GrouptestTables", "functions,timers").
 		with("internal/state/rsm/trial/draft.go", "if d.RollBack(Mark{}); d.rows != nil {", "if d.reads == nil {\n\t\td.RollBack(Mark{})\n\t}\n\tif d.rows != nil {"),
 	foundByModel("function-hold-never-expires", "internal/replica/coordinator/errands.go",
-		"pause = holdTime", "pause = 3600 * holdTime", "Simulator", "functions"),
+		"pause = typedef.HoldTime", "pause = 3600 * typedef.HoldTime", "Simulator", "functions"),
 	foundByModel("function-takes-a-lingering-object-for-an-error", "group/atomically_calls.go",
 		"if errors.Is(err, ErrNoGroup) {", "if errors.Is(err, ErrNoGroup) && OutcomeOf(err) == Final {", "Simulator", "functions,added,ending,keys"),
 	foundByModel("function-runs-beside-release-5", "internal/routing/router/trial.go",
-		"\t\t\treturn errUpgrading\n", "\t\t\treturn nil\n", "Simulator", "functions,bursts,upgrades"),
+		"\t\t\treturn upgrading\n", "\t\t\treturn nil\n", "Simulator", "functions,bursts,upgrades"),
 	foundByModel("function-conflicts-with-its-own-query-of-an-absent-object", "internal/state/rsm/try.go",
 		"len(t.Steps) > 1 && t.Steps[0].Query {", "false {", "GrouptestTables", "functions"),
 	{

@@ -28,7 +28,7 @@ var seriesMutants = []Mutant{
 	foundByBursts("failure-of-a-later-coordinator-wins", directFile, "if !t.Failed || c.Name < t.failedIn {", "if !t.Failed || c.Name != t.failedIn {", "errors"),
 	foundByBursts("earlier-use-of-a-slot-is-applied", "internal/state/rsm/keys/transaction.go",
 		"useIn(first.Fingerprint()) < r.Previous:", "useIn(first.Fingerprint()) != r.Previous:", "transactions"),
-	foundByBursts("participant-forgets-the-use-of-a-slot", directFile, "Previous: r.Previous, ", "", "transactions"),
+	foundByBursts("participant-forgets-the-use-of-a-slot", directFile, ", Previous: r.Previous", "", "transactions"),
 	foundInThePast("participant-misses-the-commit-time", 341, "internal/state/rsm/transaction/direct_requests.go",
 		"} else if outcome.Time != 0 {", "} else if outcome.Time != 0 && len(votes) == 1 {", "bursts"),
 }

@@ -46,6 +46,8 @@ type Changes struct {
 	Remove []globalindex.Entry `msgpack:"r,omitempty"` // proofs
 	// Claim adds entries only for keys that no other object has an entry for. The result has those other entries.
 	Claim []globalindex.Entry `msgpack:"c,omitempty"`
+	// Join adds the entries of unique keys that move between objects, in any case and without a contest. It needs feature.TrackedKeys.
+	Join []globalindex.Entry `msgpack:"j,omitempty"`
 	// Add adds entries in any case. With Unique, keys that other objects have entries for are contested from then on.
 	Add    []globalindex.Entry `msgpack:"a,omitempty"`
 	Unique bool                `msgpack:"u,omitempty"`
@@ -79,7 +81,7 @@ func write(meta group.Meta, s *State, c Changes) (rivals []Rival, err error) {
 	if c.Unique {
 		add = w.force
 	}
-	err = errors.Join(each(c.Remove, w.remove), each(c.Claim, w.claim), each(c.Add, add), each(c.Twice, w.contest), each(c.Settle, w.settle))
+	err = errors.Join(each(c.Remove, w.remove), each(c.Claim, w.claim), each(c.Join, w.join), each(c.Add, add), each(c.Twice, w.contest), each(c.Settle, w.settle))
 	return w.rivals, err
 }
 
@@ -167,6 +169,14 @@ func (w *writer) claim(e globalindex.Entry) error {
 		w.rivals = append(w.rivals, Rival{w.claims, other})
 	}
 	if w.claims++; len(rivals) > 0 || err != nil {
+		return err
+	}
+	return w.addAmong(all, e)
+}
+
+func (w *writer) join(e globalindex.Entry) error {
+	all, err := w.entries.withKey(e.Place.Key)
+	if err != nil {
 		return err
 	}
 	return w.addAmong(all, e)

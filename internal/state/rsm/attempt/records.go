@@ -28,7 +28,7 @@ const (
 	// maxRecords and maxBytes limit the records of one object. Those that would expire first make room.
 	maxRecords = 1024
 	maxBytes   = 32 << 20
-	// keepTime is how long a record lasts after a call, and checkTime after a check, which another one may follow.
+	// keepTime is how long a record lasts after a call, and checkTime how long at least after a check or a commit.
 	keepTime  = 10 * time.Second
 	checkTime = 100 * time.Millisecond
 	// maxComparisons limits the work for one entry. If its changes and the records need more, the remaining records are dropped.
@@ -51,12 +51,16 @@ type record struct {
 	pending protocol.ID // see trial.Trial.Pending
 
 	held    trial.Held
-	changes []byte // of the rows
-	ends    bool
-	// overtaken says that a later operation has read what the calls overwrite. That must come first in the serial order, but has had a later time.
-	overtaken bool
-	results   [][]byte // as Repeat returns them
-	bytes     int
+	results [][]byte // as Repeat returns them
+	bytes   int
+
+	// The Meta.Index of its first command, or 0, and the encoded lock of the object at that moment. See isOvertaken.
+	index uint64
+	lock  string
+
+	parent     uint64 // the record without the last call, which may have to run again with other verdicts
+	metVerdict bool   // an answer depends on another object, and the caller does not track that
+	rowsOnly   bool   // the calls do not read the state, which is known only of the queries of an index's shards
 }
 
 // version has the parts of a Meta that decide what an operation does.
@@ -74,7 +78,7 @@ func digest(earlier protocol.ID, steps typedef.Steps) protocol.ID {
 	b := make([]byte, 0, 512)
 	for i := range steps {
 		s := &steps[i]
-		b = append(append(b[:0], earlier[:]...), byte(s.Role), binfmt.ByteOf(s.Query))
+		b = append(append(b[:0], earlier[:]...), byte(s.Role), binfmt.ByteOf(s.Query), binfmt.ByteOf(s.Tracked))
 		earlier = protocol.HashOf(binfmt.AppendBytes(binfmt.AppendBytes(binfmt.AppendStrings(b, s.Token), s.Body), s.Seen))
 	}
 	return earlier
@@ -121,31 +125,18 @@ func (rs *Records) current(d *trial.Draft, ticket uint64) *record {
 	switch {
 	case r == nil, r.expires <= d.Now:
 	case r.object != d.State.Object, r.version != versionOf(d), r.time > d.Now:
-	case !bytes.Equal(r.data, d.Data()), r.pending != d.Pending(&r.reads):
+	case !r.rowsOnly && !bytes.Equal(r.data, d.Data()), r.pending != d.Pending(&r.reads):
 	case !r.reads.Rows.MeetsAny(d.ChangedRows(trial.Mark{})):
 		return r
 	}
 	return nil
 }
 
-// Watch is called at the beginning of an evaluation, and Watched at its end. They find the records that its operations overtake.
-func (rs *Records) Watch(d *trial.Draft) {
-	if rs != nil && slices.ContainsFunc(rs.all, func(r *record) bool { return !r.overtaken && len(r.held.Change)+len(r.held.Requests) > 0 }) {
-		d.NoteReads(new(trial.Reads))
-	}
-}
-
-// Watched ends Watch.
-func (rs *Records) Watched(d *trial.Draft) {
-	if d.Reads() != nil {
-		for _, r := range rs.all {
-			r.overtaken = r.isOvertaken(d)
-		}
-	}
-}
-
-func (r *record) isOvertaken(d *trial.Draft) bool {
-	return r.overtaken || d.Reads().Precede(&r.held, r.changes, r.ends)
+// isOvertaken reports whether the object's time and index have moved on since the recorded commands, which may have stored them.
+// hold is the encoded hold whose place the commit takes. While that lasted, no command ran and the time stood still.
+func (r *record) isOvertaken(d *trial.Draft, hold string) bool {
+	stayedHeld := hold != "" && hold == r.lock
+	return r.index != 0 && (d.HasRun() || r.index != d.Meta.Index && !stayedHeld)
 }
 
 // add gives a record its ticket, and keeps it. No other leader or start of this one gives the same ticket.
@@ -176,7 +167,7 @@ func (rs *Records) Applied(now int64, changesState bool, changes []byte) {
 		return
 	}
 	if rs.expire(now); changesState {
-		rs.all = nil
+		rs.all = slices.DeleteFunc(rs.all, func(r *record) bool { return !r.rowsOnly })
 	}
 	rs.all = unaffected(rs.all, changes)
 }

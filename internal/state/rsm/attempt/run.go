@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/stage"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
@@ -17,6 +21,9 @@ import (
 // ErrConflict means that a call would not give the answer that its function has seen.
 var ErrConflict = errors.New(typedef.Conflict)
 
+// ErrKeyConflict means that another object has taken a unique key that the function has found free.
+var ErrKeyConflict = errors.New(typedef.KeyConflict)
+
 var errEnded = fmt.Errorf("%w: an earlier call of the transaction has ended the object", group.ErrInvalidArgument)
 
 // An answer is what one run of a step has given.
@@ -24,9 +31,12 @@ type answer struct {
 	result  []byte
 	err     error
 	encoded []byte
+	keys    []byte // see typedef.TrialAnswer.Keys
+	ended   bool   // only of a Tracked step
 }
 
 func run(d *trial.Draft, step *typedef.Step) (a answer) {
+	d.BeginCall(step.Refused)
 	switch {
 	case d.Ended():
 		a.err = errEnded
@@ -37,11 +47,15 @@ func run(d *trial.Draft, step *typedef.Step) (a answer) {
 		a.result, a.err = ran.Result, ran.Err
 	}
 	a.encoded = protocol.EncodeAnswer(a.result, a.err, d.Meta.Rules)
+	a.keys, a.ended = d.EndCall(a.err != nil), step.Tracked && d.Ended()
 	return a
 }
 
 func (a *answer) seen() []byte {
 	id := protocol.HashOf(a.encoded)
+	if a.keys != nil || a.ended { // later calls in other objects depend on these
+		id = protocol.HashOf(slices.Concat(id[:], a.keys, []byte{binfmt.ByteOf(a.ended)}))
+	}
 	return id[:]
 }
 
@@ -76,40 +90,56 @@ func runAgain(d *trial.Draft, steps typedef.Steps) ([][]byte, error) {
 // Repeat makes the changes of the calls that a function commits, between BeginHolding and EndHolding. It returns the results of the commands, or
 // the position of a step and its error. That is ErrConflict, or a refusal that would also meet the function's next attempt.
 //
-// held says that the function has held the object until now.
-//
-// It prefers to run the calls again. They then have the time of the commit, and stream items get their numbers without a conflict.
-func (rs *Records) Repeat(d *trial.Draft, steps typedef.Steps, held bool) (results [][]byte, at int, err error) {
+// hold is the encoded lock with which the function has held the object until now, or empty.
+func (rs *Records) Repeat(d *trial.Draft, steps typedef.Steps, hold string) (results [][]byte, at int, err error) {
 	if len(steps) == 0 {
 		return nil, 0, nil
 	}
+	if !steps[0].Tracked {
+		return rs.repeat(d, steps, hold)
+	}
+	before := d.Mark()
+	d.TrackKeys(true)
+	defer d.TrackKeys(false)
+	if results, at, err = rs.repeat(d, steps, hold); err == nil {
+		if err = d.ClaimKept(before, steps[0].Moves); errors.Is(err, group.ErrDuplicate) {
+			err = ErrKeyConflict
+		}
+		at = max(0, slices.IndexFunc(steps, func(s typedef.Step) bool { return !s.Query }))
+	}
+	if err != nil && !errors.Is(err, globalindex.ErrContended) {
+		d.ForgetClaims(before)
+	}
+	return results, at, err
+}
+
+// repeat prefers to run the calls again. They then have the time of the commit, and stream items get their numbers without a conflict.
+func (rs *Records) repeat(d *trial.Draft, steps typedef.Steps, hold string) (results [][]byte, at int, err error) {
 	ticket, before := steps[0].Ticket, d.LastingMark()
 	overtaken := false
 	if r := rs.find(ticket); r != nil {
-		overtaken = r.isOvertaken(d)                       // before its own calls run
+		overtaken = r.isOvertaken(d, hold)                 // before its own calls run
 		r.expires = min(r.expires, d.Now+int64(checkTime)) // not at once, since this evaluation may be repeated
+		rs.remove(r.parent)
 	}
-	d.Sibling = nil
 	results, err = runAgain(d, steps)
 	if at = len(results); at == len(steps) {
 		return results, 0, nil
 	}
 	d.RollBack(before)
-	r := rs.valid(d, ticket, steps)
+	r, sibling := rs.valid(d, ticket, steps), d.Refused(before, globalindex.ErrSibling)
 	switch {
-	case d.Sibling != nil: // no trial can see that
-		return nil, at, d.Sibling
+	case sibling != nil: // no trial can see that, unless its caller tracks the keys
+		return nil, at, sibling
 	case r == nil:
 		return nil, at, ErrConflict
 	case retryable.Is(err) && !steps[at].Query:
 		return nil, at, err
-	case err != nil && steps[at].Role == typedef.Succeeded && !held:
-		return nil, at, ErrConflict // a deadline may have passed. With a hold, the record applies, so that a random error cannot conflict forever
+	case hold == "" && (err != nil && steps[at].Role == typedef.Succeeded || r.metVerdict):
+		// A deadline may have passed, or a key may be free. With a hold, the record applies, so that a random answer cannot conflict forever.
+		return nil, at, ErrConflict
 	case overtaken, d.Redo(&r.held) != nil:
 		return nil, at, ErrConflict
-	}
-	for _, other := range rs.all { // not all of its calls have run again, so Watched would miss some reads
-		other.overtaken = other.overtaken || other != r && r.reads.Precede(&other.held, other.changes, other.ends)
 	}
 	return append([][]byte(nil), r.results...), 0, nil
 }
@@ -127,17 +157,23 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 		return typedef.TrialAnswer{Status: typedef.Forgotten}, nil
 	}
 	if r != nil && t.Mode == typedef.Check {
-		r.expires = d.Now + int64(checkTime)
+		// Another pass over the function's objects may follow, and takes time in proportion to what has passed since the call.
+		r.expires = d.Now + min(max(4*(d.Now-r.time), int64(checkTime)), int64(keepTime))
 		return typedef.TrialAnswer{Ticket: r.ticket}, nil
 	}
+	parent := r
 	rs.remove(t.Ticket)
+	d.TrackKeys(t.Tracked())
 	before, known := d.BeginHolding(), r != nil
-	if !known {
+	if known {
+		rs.remove(parent.parent)
+		r = new(*parent) // the two share notes of reads, and more of those do the parent no harm
+	} else {
 		r = &record{object: d.State.Object, data: d.LastingData(), version: versionOf(d)}
 	}
 	if d.NoteReads(&r.reads); known && d.Redo(&r.held) != nil {
 		d.RollBack(before)
-		known, r.overtaken = false, false
+		known, r.index = false, 0
 	}
 	if !known && t.Short {
 		return typedef.TrialAnswer{Status: typedef.Forgotten}, nil
@@ -147,19 +183,37 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 			return typedef.TrialAnswer{Status: typedef.Conflicted}, nil
 		}
 	}
-	a.Status, r.expires = typedef.Renewed, d.Now+int64(checkTime)
+	a.Status, r.expires = typedef.Renewed, d.Now+int64(keepTime)
 	if t.Mode == typedef.Try {
 		step := &t.Steps[len(earlier)]
 		last := run(d, step)
 		a, cause = last.forCaller(), last.err
+		a.Tracked, a.Keys, a.Ended = step.Tracked, last.keys, last.ended
+		if t.Listed && cause != nil {
+			a.Result = typedef.OutcomeFormat.Append(nil, typedef.Outcome{Failed: true, Failure: last.encoded, Answered: !retryable.Is(cause)})
+		}
+		if known && (last.keys != nil || !step.Tracked && d.HasClaimed(before)) {
+			rs.all, r.parent = append(rs.all, parent), parent.ticket
+		}
 		step.Settle(a)
 		r.steps, r.token = digest(r.steps, t.Steps[len(earlier):]), step.Token
-		r.results, r.expires = append(r.results, last.kept(step)), d.Now+int64(keepTime)
+		r.results = append(r.results, last.kept(step))
+	}
+	if r.index == 0 && slices.ContainsFunc(t.Steps, func(s typedef.Step) bool { return !s.Query }) {
+		r.index, r.lock = d.Meta.Index, string(holdIn(d.State.Ledger))
 	}
 	r.finish(d, before)
 	rs.add(d, r)
 	a.Ticket = r.ticket
 	return a, cause
+}
+
+// holdIn returns the encoded lock if that is a hold.
+func holdIn(l *ledger.Ledger) []byte {
+	if !l.Holder().IsHold() {
+		return nil
+	}
+	return l.EncodedLock()
 }
 
 // takesShort reports whether a Short trial may extend the record. Only full trials are checked against the limits of a transaction.
@@ -169,14 +223,15 @@ func (r *record) takesShort(step *typedef.Step) bool {
 
 // finish records what the steps have changed, and takes that back.
 func (r *record) finish(d *trial.Draft, before trial.Mark) {
-	r.changes, r.ends = bytes.Clone(d.ChangedRows(before)), d.Ended()
-	if r.reads.Rows.AddChanges(r.changes); r.ends {
+	r.metVerdict = r.metVerdict || len(d.Refusals(before)) > 0
+	r.rowsOnly = r.index == 0 && d.State.Type.TypeName() == globalindex.ShardType
+	if r.reads.Rows.AddChanges(d.ChangedRows(before)); d.Ended() {
 		r.reads.Rows.AddAll()
 	}
 	r.held, r.time = d.Held(before, false), d.Now
 	d.EndHolding(before)
 	r.pending = d.Pending(&r.reads)
-	r.bytes = 512 + r.reads.Rows.Bytes() + len(r.held.Change) + len(r.held.Requests) + len(r.changes)
+	r.bytes = 512 + r.reads.Rows.Bytes() + len(r.held.Change) + len(r.held.Requests)
 	for _, result := range r.results {
 		r.bytes += len(result)
 	}

@@ -131,6 +131,7 @@ func (s *Stage) remove(x *globalindex.Kept, key []byte, c *tables.Change) error 
 		return nil
 	}
 	if x.Unique {
+		s.Draft.Frees(x.Shape, key)
 		p, _ := s.view().pass(x.Name)
 		if s.Draft.Journal().Set(entrySpace(x.Name), slices.Concat(key, c.Key), nil) == nil && !p.Builds {
 			if !c.Rewinds {

@@ -53,6 +53,20 @@ func AnswerInside(t *trial.Trial, inquiry []byte) ([]byte, error) {
 	return globalindex.ProbedFormat.Append(nil, v.probe(q.Probe)), nil
 }
 
+// hasKey is the trial.Trial.HasKey.
+func hasKey(t *trial.Trial, key globalindex.Key) bool {
+	v := view{State: &t.State, rows: t.NotedRows()}
+	return len(v.rowsWith(key.Index, []byte(key.Key))) > 0
+}
+
+// AdoptIfNew lets the trial of an object that has no state yet follow the policy that its first entry will adopt. Otherwise the
+// trial would miss duplicates among its own rows.
+func (s *Stage) AdoptIfNew() {
+	if d := s.Draft; s.policy == nil && len(d.Data()) == 0 && !d.State.Ledger.Locked() {
+		s.adopt(s.fleet)
+	}
+}
+
 // probeNew is probe for an object that has only the rows of the transaction's own steps. It may not follow a policy yet, and may still count as dormant.
 func (v *view) probeNew(p *globalindex.Probe) (a globalindex.Probed) {
 	d := v.declared(p.Shape)
@@ -79,8 +93,12 @@ func (v *view) probeWithProof(p *globalindex.Probe) globalindex.Probed {
 		a.Holder = holder
 	}
 	for i := 0; p.Shape.Unique && i < len(a.Found); i++ {
-		taker, locked := v.takerOf(p.Shape.Name, p.Places[i].Key)
-		a.Found[i].Unsettled, a.Found[i].Held = v.mayGet(p.Shape.Name, p.Places[i].Key), locked && taker == a.Holder
+		f, key := &a.Found[i], p.Places[i].Key
+		taker, locked := v.takerOf(p.Shape.Name, key)
+		f.Unsettled, f.Held = v.mayGet(p.Shape.Name, key), locked && taker == a.Holder
+		if p.Pending {
+			v.addPending(f, globalindex.Key{Index: p.Shape.Name, Key: string(key)})
+		}
 	}
 	return a
 }

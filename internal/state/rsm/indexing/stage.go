@@ -39,7 +39,7 @@ func (s *Stage) Open() {
 	if s.fleet == nil && !d.Leader.IndexesUnknown {
 		s.fleet = ownPolicy(s.declared)
 	}
-	s.policy, d.Inquire = followed(&d.State, s.fleet), AnswerInside
+	s.policy, d.Inquire, d.HasKey = followed(&d.State, s.fleet), AnswerInside, hasKey
 	if len(s.declared) > 0 || s.policy != nil || s.mustAdopt(s.fleet) || s.isUnsure() {
 		d.Indexer = s
 	}

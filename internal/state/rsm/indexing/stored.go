@@ -25,7 +25,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
@@ -71,7 +70,7 @@ type view struct {
 	rows rows.Reader
 	data []byte
 
-	takers map[globalindex.Key]protocol.ID // see takerOf
+	pending []*pendingWrite // see pendingWrites
 }
 
 // stored returns the encoded policy in the ledger. own is false if the object has none, or has got it with the state of another group.

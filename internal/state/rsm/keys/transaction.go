@@ -76,8 +76,10 @@ type Claim struct {
 }
 
 // Take looks up the key of a RequestBegin. It returns the first outcome if there is one, and an error if the group has no room for the key.
-func (k *Claim) Take(c *stage.Context, r *protocol.Request) (first []byte, err error) {
-	fingerprint := fingerprintOf(r)
+// hash is that of the encoded steps.
+func (k *Claim) Take(c *stage.Context, r *protocol.Request, hash protocol.ID) (first []byte, err error) {
+	fingerprint := hash
+	fingerprint[0] = byte(r.Kind)
 	if r.Previous != 0 {
 		fingerprint = withUse(fingerprint, r.Previous)
 	}

@@ -149,10 +149,18 @@ func RowsIn(requests []byte) []byte {
 	return found.changes
 }
 
-// onlyRows is a Target that ignores all else.
+// EndsIn reports whether the requests of a lock end the object.
+func EndsIn(requests []byte) bool {
+	var found onlyRows
+	_ = CarryOut(requests, &found) // the commit reports damage
+	return found.ends
+}
+
+// onlyRows is a Target that ignores all but the rows and the end.
 type onlyRows struct {
 	Target
 	changes []byte
+	ends    bool
 }
 
 func (o *onlyRows) CommitRows(changes []byte) error {
@@ -167,7 +175,7 @@ func (*onlyRows) CancelEffect(_, _ string)             {}
 func (*onlyRows) ReplaceArgument(uint64, []byte) error { return nil }
 func (*onlyRows) PutRecord(string, []byte)             {}
 func (*onlyRows) Enqueue(*outbox.Message)              {}
-func (*onlyRows) End()                                 {}
+func (o *onlyRows) End()                               { o.ends = true }
 func (*onlyRows) MoveCut(uint64)                       {}
 
 // AppendTimer encodes a timer without its period.

@@ -30,7 +30,7 @@ func (c *call) claimKey(l *Lock, r *protocol.Request) bool {
 	if r.ID == (protocol.ID{}) {
 		return true
 	}
-	first, err := l.Take(c.Context, &protocol.Request{Kind: protocol.RequestBegin, ID: r.ID, Brief: r.Brief, Previous: r.Previous, Body: r.Body})
+	first, err := l.Take(c.Context, &protocol.Request{Kind: protocol.RequestBegin, ID: r.ID, Brief: r.Brief, Previous: r.Previous}, protocol.HashOf(r.Body))
 	return first == nil && err == nil
 }
 
@@ -65,6 +65,9 @@ func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
 	}
 	if err := c.Refusal(); err != nil {
 		return protocol.Answer{}, err
+	}
+	if c.stage.Draft.Leader.Verdicts != nil { // only a refused key needs them
+		c.groups = all.Groups()
 	}
 	outcome := c.hold(&l, own)
 	if outcome.Failed {
@@ -173,6 +176,7 @@ func (c *call) decideDirect(r *protocol.Request) (protocol.Answer, error) {
 // runOwnSteps runs the coordinator's steps, and commits them unless one of them or a participant has failed.
 func (c *call) runOwnSteps(l *Lock, d *Direct, voted typedef.Outcome) typedef.Outcome {
 	own, positions := stepsFor(d.Steps, c.Name, d.request.Name)
+	c.groups = d.Names
 	ran := c.rehearse(l, own, true)
 	if ran.Failed {
 		ran.Step = positions[ran.Step]

@@ -1,14 +1,12 @@
 package transaction
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/attempt"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
@@ -26,6 +24,9 @@ func Conflict(step int) typedef.Outcome {
 	return typedef.Outcome{Failed: true, Step: step, Failure: protocol.EncodeRefusal(attempt.ErrConflict), Answered: true}
 }
 
+// KeyConflict is Conflict for a unique key.
+func KeyConflict(step int) typedef.Outcome { return Failure(step, attempt.ErrKeyConflict) }
+
 // repeat runs the steps of a function in one object. That for its key comes last.
 func (c *call) repeat(l *Lock, steps typedef.Steps) typedef.Outcome {
 	calls, last := steps, len(steps)-1
@@ -42,14 +43,21 @@ func (c *call) repeat(l *Lock, steps typedef.Steps) typedef.Outcome {
 			return Conflict(last)
 		}
 		l.Value, calls = value, steps[:last]
+	} else if steps[last].Role == typedef.Concludes {
+		calls = steps[:last]
 	}
 	if i := slices.IndexFunc(calls, func(s typedef.Step) bool { return s.Role != typedef.Succeeded && s.Role != typedef.Rejected }); i >= 0 {
 		return Conflict(i) // above all for Absent
 	}
-	held := c.tookOver || !c.stage.Draft.State.InFleet && len(steps[0].Hold) > 0 // package grouptest ends each hold at once
-	results, at, err := c.stage.Attempts.Repeat(c.stage.Draft, calls, held)
+	hold := c.tookOver
+	if !c.stage.Draft.State.InFleet && hold == "" { // package grouptest ends each hold at once
+		hold = string(steps[0].Hold)
+	}
+	results, at, err := c.stage.Attempts.Repeat(c.stage.Draft, calls, hold)
 	if errors.Is(err, attempt.ErrConflict) {
 		return Conflict(at)
+	} else if errors.Is(err, attempt.ErrKeyConflict) {
+		return KeyConflict(at)
 	} else if err != nil {
 		return c.failedStep(at, &steps[at], err)
 	}
@@ -75,7 +83,8 @@ func (c *call) takeHold(id protocol.ID) (protocol.Answer, error) {
 
 // takeOver drops the hold whose place a request takes.
 func (c *call) takeOver(r *protocol.Request) {
-	if c.tookOver = r.TakesOver(c.Holder()); c.tookOver {
+	if r.TakesOver(c.Holder()) {
+		c.tookOver = string(c.EncodedLock())
 		c.Remove(ledger.LockKey)
 	}
 }
@@ -89,8 +98,26 @@ func takesOver(it *protocol.Item, holder protocol.ID) bool {
 	return r.TakesOver(holder)
 }
 
-// LooksUp reports whether the lock of a coordinator may have lookups in global indexes. A transaction whose lookup has found nothing takes effect when that is
-// confirmed, which is before its decision. So nobody may read its coordinator meanwhile, above all no transaction that confirms a lookup of its own.
-func LooksUp(l *ledger.Ledger) bool {
-	return bytes.Contains(l.EncodedLock(), []byte(globalindex.Reserved))
+// ConfirmsFacts reports whether the lock of a coordinator relies on absent objects or on the keys of other objects. Such a transaction
+// takes effect when these are confirmed, which is before its decision. So nobody may read its coordinator meanwhile.
+func ConfirmsFacts(l *ledger.Ledger) bool {
+	lock, _ := LockOf(l, l.Holder())
+	steps, _ := typedef.StepsFormat.Borrow(lock.Steps)
+	return slices.ContainsFunc(steps, func(s typedef.Step) bool { return s.Role == typedef.Absent })
+}
+
+// StopsTime reports whether an entry must keep the time of the last one, because it only passes a hold or a coordinator's lock.
+// Queries pass these too, and must not see a later time than the commands that are about to commit.
+func StopsTime(l *ledger.Ledger, items []protocol.Item) bool {
+	holder := l.Holder()
+	if len(items) == 0 || !holder.IsHold() && !Coordinates(l) {
+		return false
+	}
+	for i := range items {
+		it := &items[i]
+		if it.Kind == protocol.ItemRequest && (protocol.KindOf(it) == protocol.RequestDecide || Resolves(it) == holder || takesOver(it, holder)) {
+			return false
+		}
+	}
+	return true
 }

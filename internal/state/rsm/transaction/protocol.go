@@ -22,12 +22,17 @@ func outcomeAnswer(o typedef.Outcome) protocol.Answer {
 // begin locks the coordinator. The answer has the outcome, or else the transaction's ID for a RequestCollect.
 func (c *call) begin(r *protocol.Request) (protocol.Answer, error) {
 	steps, err := typedef.StepsFormat.Decode(r.Body)
-	if err != nil || steps.Check() != nil || steps.Groups()[0] != c.Name {
+	c.groups = steps.Groups()
+	if err != nil || steps.Check() != nil || c.groups[0] != c.Name {
 		return protocol.Answer{}, protocol.ErrBadRequest
 	}
 	l := Lock{Steps: withToken(steps, r)}
 	if r.ID != (protocol.ID{}) {
-		if first, err := l.Take(c.Context, r); err != nil || first != nil {
+		hash := protocol.HashOf(r.Body)
+		if listed := standIn(steps); listed != nil {
+			hash = protocol.ID(listed.Seen)
+		}
+		if first, err := l.Take(c.Context, r, hash); err != nil || first != nil {
 			return protocol.Answer{Body: first}, err
 		}
 	}
@@ -47,7 +52,7 @@ func (c *call) begin(r *protocol.Request) (protocol.Answer, error) {
 	default:
 		c.release(&l, true, 0)
 	}
-	return protocol.Answer{Body: c.conclude(&l, outcome)}, nil
+	return protocol.Answer{Body: c.concludeOrdered(&l, outcome)}, nil
 }
 
 // conclude encodes the outcome, and remembers it for the caller's key. A transaction that failed for another reason than the answer of an operation can
@@ -89,7 +94,7 @@ func (c *call) prepare(r *protocol.Request) (protocol.Answer, error) {
 		if err := c.Refusal(); err != nil && c.IsObject {
 			return protocol.Answer{}, err
 		}
-		l = Lock{ID: r.ID, Coordinator: r.Name}
+		l, c.groups = Lock{ID: r.ID, Coordinator: r.Name}, steps[0].Groups
 		outcome = c.hold(&l, steps)
 	}
 	return voteOf(&l, outcome), nil
@@ -118,7 +123,7 @@ func (c *call) decide(id protocol.ID, d Decision) {
 			d.Participants[i].Outcome = outcomeAnswer(typedef.Outcome{Time: at}).Body
 		}
 	}
-	c.Remember(ledger.KeyFor(ledger.RecordOutcome, id), keys.BriefTime, protocol.ID{}, c.conclude(&l, d.Outcome))
+	c.Remember(ledger.KeyFor(ledger.RecordOutcome, id), keys.BriefTime, protocol.ID{}, c.concludeOrdered(&l, d.Outcome))
 	if len(d.Participants) > 0 {
 		c.Set(ledger.KeyFor(ledger.RecordDecision, id), appendParticipants(nil, d.Participants))
 	}

@@ -95,8 +95,9 @@ func Conflicts(it *protocol.Item, holder protocol.ID) bool {
 type call struct {
 	*stage.Context
 	stage    *Stage
-	ends     bool // the steps that it has rehearsed end the object
-	tookOver bool // it has taken the place of a hold
+	ends     bool     // the steps that it has rehearsed end the object
+	tookOver string   // the encoded hold whose place it has taken
+	groups   []string // of the transaction, if the request names them
 }
 
 // Serve implements stage.Server.

@@ -78,7 +78,8 @@ func (c *call) rehearse(l *Lock, steps typedef.Steps, transient bool) typedef.Ou
 	} else {
 		outcome = c.repeat(l, steps)
 	}
-	if outcome.Failed {
+	if outcome = c.weighRefusals(steps, outcome, before); outcome.Failed {
+		d.DropFailedClaims(before)
 		return outcome
 	}
 	l.Held, c.ends = d.Held(before, transient), d.Ended()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
@@ -13,28 +14,87 @@ import (
 // proposes the entry. If one is refused, the leader evaluates the same commands again, and the key then fails. A rollback keeps the claims, because the
 // error of a command depends on them too.
 
+// A Refusal is a claim that has met a verdict.
+type Refusal struct {
+	globalindex.Claim
+	Err    error
+	Relied bool // see globalindex.Claims.Relied
+}
+
 // Claim notes that a command takes a key. It returns the verdict if the key was refused.
 func (t *Trial) Claim(c globalindex.Claim) error {
 	c.Transaction = t.Transaction
-	if err := t.Leader.Verdicts.Of(&c); err != nil {
-		if errors.Is(err, globalindex.ErrSibling) {
-			t.Sibling = err
+	if t.tracker.on {
+		if t.tracker.refuses(c) {
+			return globalindex.Taken(c.Index)
 		}
+	} else if err := t.Leader.Verdicts.Of(&c); err != nil {
+		t.refusals = append(t.refusals, Refusal{Claim: c, Err: err, Relied: t.Leader.Verdicts.Old})
 		return err
 	}
 	t.claims = append(t.claims, c)
 	return nil
 }
 
+// Refusals returns those since a mark. A rollback keeps them.
+func (t *Trial) Refusals(since Mark) []Refusal { return t.refusals[since.refusals:] }
+
+// Refused returns the first verdict since a mark that matches an error, or nil.
+func (t *Trial) Refused(since Mark, kind error) error {
+	for _, r := range t.Refusals(since) {
+		if errors.Is(r.Err, kind) {
+			return r.Err
+		}
+	}
+	return nil
+}
+
+// HasClaimed reports whether a command has tried to take a key since a mark.
+func (t *Trial) HasClaimed(since Mark) bool {
+	return len(t.claims) > since.claims || len(t.refusals) > since.refusals
+}
+
+// ForgetClaims drops the claims and refusals since a mark, because no answer will depend on them.
+func (t *Trial) ForgetClaims(since Mark) {
+	t.claims, t.refusals = t.claims[:since.claims], t.refusals[:since.refusals]
+}
+
+// noteReliance is called after each command. One that fails at its only refusal has taken effect when the key was seen to be taken.
+// Any other has done more after that.
+func (t *Trial) noteReliance(before Mark, failed bool) {
+	if met := t.Refusals(before); !failed || len(met) > 1 {
+		for i := range met {
+			met[i].Relied = true
+		}
+	} else {
+		t.DropFailedClaims(before)
+	}
+}
+
+// DropFailedClaims is called if the commands since a mark have failed. If the cause is a single duplicate, it is enough that their
+// other keys were seen to be free. To claim these would make all commands that fail in this way queue for them.
+func (t *Trial) DropFailedClaims(since Mark) {
+	if met := t.Refusals(since); len(met) == 1 && !met[0].Relied && errors.Is(met[0].Err, tables.ErrDuplicate) {
+		kept := slices.DeleteFunc(t.claims[since.claims:], func(c globalindex.Claim) bool { return t.Leader.Verdicts.Free[c.Key] })
+		t.claims = t.claims[:since.claims+len(kept)]
+	}
+}
+
 // Claimed returns what must be confirmed for the commands so far, or nil. policy is the version that the object follows.
 func (d *Draft) Claimed(policy globalindex.Version) *globalindex.Claims {
-	if len(d.claims) == 0 {
+	var relied []globalindex.Claim
+	for _, r := range d.refusals {
+		if r.Relied && errors.Is(r.Err, tables.ErrDuplicate) && !errors.Is(r.Err, globalindex.ErrSibling) && !d.IsTrial && d.Has(feature.TrackedKeys) {
+			relied = append(relied, r.Claim)
+		}
+	}
+	if len(d.claims)+len(relied) == 0 || d.tracker.on {
 		return nil
 	}
 	s := &d.State
 	c := &globalindex.Claims{
 		Type: s.Type.TypeName(), Object: s.Name, Stamp: globalindex.Stamp{Group: s.Group, Index: s.Index + 1}, Life: globalindex.LifeOf(s.Ledger.Life()),
-		Policy: policy, Keys: d.claims, Trial: d.IsTrial,
+		Policy: policy, Keys: d.claims, Relied: relied, Trial: d.IsTrial,
 	}
 	c.Doubtful = slices.ContainsFunc(d.claims, func(c globalindex.Claim) bool { return c.Transaction != [16]byte{} }) || s.Ledger.Locked()
 	for _, run := range d.Runs {

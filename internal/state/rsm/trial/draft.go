@@ -28,6 +28,8 @@ type Evaluation struct {
 	RewindFailure error
 	// Claims must be granted before the entry is proposed, unless they are nil.
 	Claims *globalindex.Claims
+	// Contended has the positions of the items that must wait for another write of a key. The entry must then be dropped.
+	Contended []int
 }
 
 // An ItemRun is what ran for one item of an entry.
@@ -136,9 +138,7 @@ func (d *Draft) Crowded() bool {
 
 // BeginCommands tells the Observer that all further work is that of timers and items.
 func (d *Draft) BeginCommands() {
-	if d.TakeUsage(); d.reads != nil {
-		*d.reads = Reads{} // no caller sees what upkeep has read
-	}
+	d.TakeUsage()
 	d.Leader.Observer.Prepared()
 }
 

@@ -14,29 +14,11 @@ import (
 // Reads is what operations have read of an object besides its state, which all of them read.
 type Reads struct {
 	Rows    rows.Reads
-	ran     bool     // any operation
 	timers  []string // by operation
 	effects []effectName
 }
 
 type effectName struct{ action, key string }
-
-func (r *Reads) addRun() {
-	if r != nil {
-		r.ran = true
-	}
-}
-
-// Precede reports whether the operations have read something that a change overwrites. changes are those of its rows.
-func (r *Reads) Precede(h *Held, changes []byte, ends bool) bool {
-	switch {
-	case r == nil || !r.ran:
-		return false
-	case ends, len(h.Change) > 0, len(r.timers) > 0 && len(h.Requests) > 0:
-		return true
-	}
-	return r.Rows.MeetsAny(changes)
-}
 
 func (r *Reads) addTimers(operation string) {
 	if r != nil && !slices.Contains(r.timers, operation) {
@@ -52,9 +34,6 @@ func (r *Reads) addEffect(action, key string) {
 
 // NoteReads adds all later reads to r. It must be called before the first operation.
 func (t *Trial) NoteReads(r *Reads) { t.reads, t.usage.Reads = r, &r.Rows }
-
-// Reads returns what NoteReads has got, or nil.
-func (t *Trial) Reads() *Reads { return t.reads }
 
 // Pending returns a hash of the present values of the timers and effects that were read.
 func (t *Trial) Pending(r *Reads) protocol.ID {

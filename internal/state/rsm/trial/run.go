@@ -46,7 +46,7 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 		}
 	}()
 	_ = t.State.Announce(t.State.Build, 0, command.Body)
-	t.reads.addRun()
+	t.ran = true
 	work, err := t.machineForCommand()
 	if err != nil {
 		t.Unfit = true
@@ -62,6 +62,7 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 	} else {
 		result, err = work.Run(&meta, command.Body, t.outbox)
 	}
+	t.noteReliance(before, err != nil)
 	if err != nil {
 		return nil, t.failure(err)
 	}
@@ -122,6 +123,7 @@ func (t *Trial) keep(work *program.Decoded, resultBytes int, before Mark) error 
 			return err
 		}
 	} else if err := t.ReindexState(data, false); err != nil {
+		t.noteReliance(before, true)
 		return t.failure(err)
 	}
 	t.setData(data, true)
@@ -185,7 +187,7 @@ func (t *Trial) Ask(query []byte) (result []byte, err error) {
 	}()
 	s := &t.State
 	_ = s.Announce(s.Build, 0, query)
-	t.reads.addRun()
+	t.ran = true
 	if inquiry, is := globalindex.CutInquiry(query); is {
 		return t.Inquire(t, inquiry)
 	}

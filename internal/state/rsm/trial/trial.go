@@ -34,6 +34,15 @@ type State struct {
 	Effects *timers.Effects
 	Index   uint64 // of the last applied entry
 	Time    int64  // likewise
+	Early   *Early // may be nil
+}
+
+// Early is an entry that takes effect before it is committed, namely when its globalindex.Claims.Relied are confirmed. Only its
+// leader knows of it.
+type Early struct {
+	Index   uint64
+	Changes []byte // of the rows
+	Ends    bool
 }
 
 // A Leader is what an evaluation knows beside the state. The zero value is that of a group without other members.
@@ -106,8 +115,11 @@ type Trial struct {
 	Indexer     tables.Observer // also of the state. It is nil unless the object has global indexes
 	IsTrial     bool            // it tries the calls of a transaction function, and makes no entry
 	Transaction protocol.ID     // whose steps run now, or zero
-	Sibling     error           // the last verdict that another object of that transaction has caused
 	claims      []globalindex.Claim
+	refusals    []Refusal
+	tracker     tracker
+	// HasKey reports whether the object has a unique key, with all changes so far.
+	HasKey func(t *Trial, key globalindex.Key) bool
 	// Inquire answers a globalindex.Inquiry that is a step of a transaction.
 	Inquire func(t *Trial, inquiry []byte) ([]byte, error)
 
@@ -115,6 +127,7 @@ type Trial struct {
 	undo     []func()
 	item     int // counts the results of the entry
 	ended    bool
+	ran      bool        // see HasRun
 	holding  bool        // the requests go into a lock
 	noRoom   error       // the last refusal that the command has met, without its context
 	token    string      // see TokenName
@@ -135,13 +148,13 @@ type Trial struct {
 
 // A Mark is a point to which a trial can go back.
 type Mark struct {
-	undo, requests, rows, states, claims int
-	data                                 []byte
+	undo, requests, rows, states, claims, refusals int
+	data                                           []byte
 }
 
 // Mark is good for one command. The next one may use the memory of the marked state again.
 func (t *Trial) Mark() Mark {
-	return Mark{len(t.undo), len(t.requests), t.RowBytes(), t.states, len(t.claims), t.data}
+	return Mark{len(t.undo), len(t.requests), t.RowBytes(), t.states, len(t.claims), len(t.refusals), t.data}
 }
 
 // LastingMark is good for any number of commands.
@@ -190,6 +203,9 @@ func (t *Trial) SetUndecoded(data []byte) {
 
 // Ended reports whether a command has ended the object.
 func (t *Trial) Ended() bool { return t.ended }
+
+// HasRun reports whether any operation has run so far.
+func (t *Trial) HasRun() bool { return t.ran }
 
 // RequestBytes returns the size of the requests of the result that is being made.
 func (t *Trial) RequestBytes() int { return len(t.requests) }

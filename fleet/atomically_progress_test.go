@@ -1,0 +1,82 @@
+package fleet_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// keepBusy changes a till ten times a second until stop is called.
+func (f tillFleet) keepBusy(name string) (stop func()) {
+	ctx, cancel := context.WithCancel(f.ctx)
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for ctx.Err() == nil {
+			if err := group.Transact(f.ctx, f.callers[1], f.add.On("a", 1), f.add.On(name, 1)); err != nil {
+				f.t.Errorf("a transaction that waits for the function: %v", err)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+	return func() { cancel(); writer.Wait() }
+}
+
+func TestProgressRenewsHoldsUpToALimit(t *testing.T) {
+	withTillNodes(t, func(f tillFleet) {
+		defer f.keepBusy("busy")()
+		work := func(calls int) error {
+			_, err := group.Atomically(f.ctx, f.callers[0], func(tx group.Caller) (int, error) {
+				_, err := f.add.Call(f.ctx, tx, "busy", 1)
+				for i := 0; err == nil && i < calls; i++ {
+					time.Sleep(500 * time.Millisecond)
+					_, err = f.cents.Call(f.ctx, tx, "busy")
+				}
+				return 0, err
+			})
+			return err
+		}
+		if err := work(8); err != nil {
+			f.t.Errorf("a function of 4 s: %v", err)
+		}
+		if err := work(12); !errors.Is(err, group.ErrAborted) || !strings.Contains(err.Error(), "hold its objects for 5s") {
+			f.t.Errorf("a function of 6 s: %v", err)
+		}
+	})
+}
+
+func TestARecordedCommandIsNotOlderThanAnEarlierCommit(t *testing.T) {
+	type stamp struct {
+		ID    int
+		Time  time.Time
+		Index uint64
+	}
+	feeds := group.DefineObject("feed", func() *group.None { return new(group.None) }).OnDemand(group.OnDemand{})
+	posts := group.Table(feeds, "posts", func(s stamp) int { return s.ID })
+	post := group.CommandWithMeta(feeds, "post", func(m group.Meta, _ *group.None, id int) (stamp, error) {
+		s := stamp{id, m.Time, m.Index}
+		return s, posts.In(m).Put(s)
+	})
+	fleettest.Synctest(t, func(t *testing.T) {
+		node, ctx := fleettest.Start(t, 1, feeds).Node(0), patiently(t)
+		other, err := post.Call(ctx, node, "feed", 1)
+		noErrors(t, err)
+		runs := 0
+		own, err := group.Atomically(ctx, node, func(tx group.Caller) (stamp, error) {
+			own, failure := post.Call(ctx, tx, "feed", 2)
+			time.Sleep(time.Millisecond)
+			if runs++; runs <= 3 { // the next run holds the object
+				other, failure = post.Call(ctx, node, "feed", 3)
+			}
+			return own, failure
+		})
+		if err != nil || own.Time.Before(other.Time) || own.Index <= other.Index {
+			t.Fatalf("%+v was committed after %+v: %v", own, other, err)
+		}
+	})
+}
