@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
+	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/grouptest"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // atomically runs a function whose calls go through a rig.
@@ -174,4 +178,32 @@ func TestTheCoordinatorConfirmsThatAMovedKeyIsFreed(t *testing.T) {
 		}
 		r.owns("ann", "owner")
 	})
+}
+
+// A backup can catch a move at any stage, so that both objects seem to have the key.
+func TestATenantIsRestoredInTheMiddleOfAMove(t *testing.T) {
+	for _, c := range []struct {
+		from, to, want string
+		lost           protocol.RequestKind
+	}{
+		{"t/b", "t/a", "t/b", protocol.RequestDecide},
+		{"t/b", "t/a", "t/a", protocol.RequestResolve},
+	} {
+		fleettest.Synctest(t, func(t *testing.T) {
+			r := startClubs(t, newClubs().indexed(), fleet.Config{})
+			r.node.LoseErrands(func(request protocol.Request) bool { return request.Kind == c.lost })
+			r.has(c.from, 1, "ann")
+			mover := r.clubRig
+			ctx, cancel := context.WithTimeout(r.ctx, 500*time.Millisecond)
+			defer cancel()
+			mover.ctx = ctx
+			err := mover.atomically(func(tx clubRig) error { return errors.Join(tx.removes(c.from, 1), tx.adds(c.to, 1, "ann")) })
+			if (err == nil) != (c.want == c.to) {
+				t.Fatalf("the move: %v", err)
+			}
+			empty := startClubs(t, r.clubs, fleet.Config{})
+			restored(t, empty.node, view.RestoreOptions{Selection: view.Selection{Prefix: "t/"}}, r.backsUp())
+			empty.owns("ann", c.want)
+		})
+	}
 }

@@ -75,7 +75,7 @@ func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule contr
 			return err
 		}
 		if rule == control.RefuseDuplicates {
-			if err := s.refuseConflicts(ctx, shifts); err != nil {
+			if err := s.refuseConflicts(ctx, g, shifts); err != nil {
 				return err
 			}
 		} else if rule != control.ReserveAll && s.mayConflict(ctx, shifts) {
@@ -109,7 +109,7 @@ func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.U
 				unfit = err
 				continue
 			}
-			shifts.All = append(shifts.All, globalindex.Shift{Entry: e, Rows: keys[i].Rows[key], Replaces: true})
+			shifts.All = append(shifts.All, globalindex.Shift{Entry: e, Rows: keys[i].Rows[key], Replaces: true, Undecided: keys[i].Undecided[key]})
 		}
 		if unfit != nil && strict {
 			return nil, fmt.Errorf("a row does not fit the unique global index %q: %w: %w", shape.Name, unfit, catalog.ErrRefused)
@@ -119,8 +119,9 @@ func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.U
 	return all, err
 }
 
-func (s *Service) refuseConflicts(ctx context.Context, of globalindex.Shifts) error {
-	found, err := s.Conflicts(ctx, of, func(string) bool { return false })
+// refuseConflicts leaves out the other groups of the same restore. Its rehearsal has compared them, and knows which keys are moving.
+func (s *Service) refuseConflicts(ctx context.Context, g *catalog.Group, of globalindex.Shifts) error {
+	found, err := s.conflicts(ctx, of, census{held: func(string) bool { return false }, restored: g})
 	if len(found) > 0 {
 		return control.RefusalOfDuplicate(found[0].Err, slices.ContainsFunc(of.All, func(s globalindex.Shift) bool { return s.Rows > 1 }))
 	}

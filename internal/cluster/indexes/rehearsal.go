@@ -37,8 +37,9 @@ type rehearsal struct {
 }
 
 type rehearsedIndex struct {
-	shape globalindex.Shape
-	rows  map[string][]string // the object of each row, by key
+	shape     globalindex.Shape
+	rows      map[string][]string // the object of each row, by key
+	undecided map[string]string   // an object whose lock takes or frees the key. It counts only if the key has no other row
 }
 
 // Add implements control.Rehearsal.
@@ -56,11 +57,15 @@ func (r *rehearsal) Add(object, typeName string, state io.Reader) (err error) {
 	for _, shifts := range all {
 		n := name{typeName, shifts.Shape.Name}
 		if r.indexes[n] == nil {
-			r.indexes[n] = &rehearsedIndex{shifts.Shape, make(map[string][]string)}
+			r.indexes[n] = &rehearsedIndex{shifts.Shape, make(map[string][]string), make(map[string]string)}
 		}
 		rows := r.indexes[n].rows
 		for _, shift := range shifts.All {
 			key := string(shift.Place.Key)
+			if shift.Undecided && shift.Rows == 1 {
+				r.indexes[n].undecided[key] = max(r.indexes[n].undecided[key], object)
+				continue
+			}
 			rows[key] = append(rows[key], slices.Repeat([]string{object}, min(shift.Rows, listedRows))...)
 		}
 	}
@@ -72,6 +77,11 @@ func (r *rehearsal) Duplicates(ctx context.Context, removed map[string]bool) (fi
 	byName := func(a, b name) int { return cmp.Or(cmp.Compare(a.typeName, b.typeName), cmp.Compare(a.index, b.index)) }
 	for _, n := range slices.SortedFunc(maps.Keys(r.indexes), byName) {
 		in := r.indexes[n]
+		for key, object := range in.undecided {
+			if len(in.rows[key]) == 0 {
+				in.rows[key] = []string{object}
+			}
+		}
 		var keys [][]byte
 		for key := range in.rows {
 			keys = append(keys, []byte(key))

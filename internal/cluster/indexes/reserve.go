@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
@@ -100,7 +101,11 @@ type Conflict struct {
 //
 // If held is nil, it looks only at the rows that exist now. Otherwise the keys must be reserved, and the answer is final. held then reports whether an
 // object changes only by these shifts.
-func (s *Service) Conflicts(ctx context.Context, of globalindex.Shifts, held func(object string) bool) (found []Conflict, err error) {
+func (s *Service) Conflicts(ctx context.Context, of globalindex.Shifts, held func(object string) bool) ([]Conflict, error) {
+	return s.conflicts(ctx, of, census{held: held})
+}
+
+func (s *Service) conflicts(ctx context.Context, of globalindex.Shifts, c census) (found []Conflict, err error) {
 	byKey := make(map[string][]*globalindex.Shift)
 	var keys [][]byte
 	for i := range of.All {
@@ -110,9 +115,9 @@ func (s *Service) Conflicts(ctx context.Context, of globalindex.Shifts, held fun
 		}
 	}
 	slices.SortFunc(keys, bytes.Compare)
-	c := census{Service: s, held: held, ignores: func(p *globalindex.Place) bool {
+	c.Service, c.ignores = s, func(p *globalindex.Place) bool {
 		return slices.ContainsFunc(byKey[string(p.Key)], func(s *globalindex.Shift) bool { return s.Replaces && s.Place.Object == p.Object })
-	}}
+	}
 	err = c.each(ctx, &of, slices.CompactFunc(keys, bytes.Equal), func(key []byte, present []globalindex.Place) {
 		rows := len(present)
 		for _, shift := range byKey[string(key)] {
@@ -133,8 +138,9 @@ func (s *Service) Conflicts(ctx context.Context, of globalindex.Shifts, held fun
 // A census finds the rows that have some keys now.
 type census struct {
 	*Service
-	held    func(object string) bool // see Conflicts
-	ignores func(entry *globalindex.Place) bool
+	held     func(object string) bool // see Conflicts
+	ignores  func(entry *globalindex.Place) bool
+	restored *catalog.Group // the groups that come back with it do not count; may be nil
 
 	index *globalindex.Index
 	rows  map[string][]globalindex.Place // by key
@@ -166,8 +172,37 @@ func duplicate(index, keyShape string, key []byte) error {
 	return fmt.Errorf("several rows would have the key %s of the unique global index %q: %w", tables.ShowKey(keyShape, key), index, group.ErrDuplicate)
 }
 
+// take counts the rows of keys. A transaction may move a key away before its owner is asked, and a reservation does not stop that. So a
+// key that seems to have no row is counted again if it has got a new entry.
 func (c *census) take(ctx context.Context, keys [][]byte) error {
-	entries, err := c.entriesOf(ctx, keys)
+	type version struct {
+		key, object string
+		stamp       globalindex.Stamp
+	}
+	counted := make(map[version]bool)
+	for len(keys) > 0 {
+		entries, err := c.entriesOf(ctx, keys)
+		entries = slices.DeleteFunc(entries, func(e globalindex.Entry) bool { return counted[version{string(e.Place.Key), e.Place.Object, e.Stamp}] })
+		if err == nil {
+			err = c.countSettled(ctx, entries)
+		}
+		if err != nil || c.held == nil {
+			return err
+		}
+		keys = nil
+		for _, e := range entries {
+			counted[version{string(e.Place.Key), e.Place.Object, e.Stamp}] = true
+			if len(c.rows[string(e.Place.Key)]) == 0 && !c.held(e.Place.Object) {
+				keys = append(keys, e.Place.Key)
+			}
+		}
+		keys = slices.CompactFunc(keys, bytes.Equal)
+	}
+	return nil
+}
+
+// countSettled is count until no entry may still get a row.
+func (c *census) countSettled(ctx context.Context, entries []globalindex.Entry) (err error) {
 	for round, until := 0, c.Exec.Monotonic()+int64(settleTime); err == nil; round++ {
 		if entries, err = c.count(ctx, entries); err != nil || len(entries) == 0 || c.held == nil {
 			break
@@ -214,6 +249,7 @@ func (c *census) count(ctx context.Context, entries []globalindex.Entry) (unsett
 	restores := now.Restores()
 	for _, e := range entries {
 		switch g, exists := now.Group(e.Place.Object); {
+		case c.comesBackToo(now, e.Reserved):
 		case !exists || g.Unused(): // a question would wait for a group that gets the name just now
 			if !isGone(now, e.Reserved) {
 				unsettled = append(unsettled, e)
@@ -241,3 +277,11 @@ func (c *census) count(ctx context.Context, entries []globalindex.Entry) (unsett
 
 // isClosed reports whether a group answers nothing until its restore is complete. It has exactly the keys that it has reserved.
 func isClosed(restores catalog.Restores, g *catalog.Group) bool { return g.Loaded && restores.Close(g) }
+
+// comesBackToo reports whether a group belongs to the same running restore as the one whose keys are checked.
+func (c *census) comesBackToo(now *catalog.Machine, id ident.GroupID) bool {
+	other, exists := now.GroupByID(id)
+	return exists && c.restored != nil && slices.ContainsFunc(now.Restores(), func(r catalog.Restore) bool {
+		return !r.Complete && !r.Whole() && r.Covers(c.restored) && r.Covers(other)
+	})
+}

@@ -6,6 +6,8 @@ type Shift struct {
 	Rows int // how many more the object will have, or fewer
 	// Replaces says that the object gets another state, so its present rows do not count.
 	Replaces bool `json:",omitempty"`
+	// Undecided says that a transaction in that state is about to take or free the key.
+	Undecided bool `json:",omitempty"`
 }
 
 // Shifts are those in one index.

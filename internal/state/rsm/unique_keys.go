@@ -35,6 +35,8 @@ func MarkCopy(snapshot io.Reader, original string) (io.Reader, error) {
 type UniqueKeys struct {
 	*globalindex.Declared
 	Rows map[string]int // by key. A key that only an undecided transaction adds has one
+	// Undecided has the keys that a lock takes or frees. If such a key is moving, another object of the same backup has it too.
+	Undecided map[string]bool
 	// Unreadable is the error of a row whose keys are missing here.
 	Unreadable error
 
@@ -50,7 +52,7 @@ type rowKeys struct {
 func ReadUniqueKeys(snapshot io.Reader, name string, indexes []*globalindex.Declared) ([]*UniqueKeys, error) {
 	var all keyReader
 	for _, d := range indexes {
-		all = append(all, &UniqueKeys{Declared: d, Rows: make(map[string]int), byRow: make(map[string]rowKeys)})
+		all = append(all, &UniqueKeys{Declared: d, Undecided: make(map[string]bool), byRow: make(map[string]rowKeys)})
 	}
 	head, err := ReadStored(snapshot, name)
 	if err != nil || head.IsCopy(name) {
@@ -70,12 +72,7 @@ func ReadUniqueKeys(snapshot io.Reader, name string, indexes []*globalindex.Decl
 	if !head.blank {
 		all.setState(state)
 	}
-	if head.Gone { // its rows may still wait for their burial
-		for _, x := range all {
-			clear(x.byRow)
-		}
-	}
-	all.count()
+	all.count(head.Gone)
 	return all, all.addLocks(head, state)
 }
 
@@ -101,26 +98,38 @@ func (all keyReader) addLocks(head *Stored, state []byte) error {
 			}
 			all.setState(states[len(states)-1])
 		}
-		all.count()
+		all.count(head.Gone)
 	}
 	return nil
 }
 
-// count moves the keys of the rows that were set since the last call into Rows.
-func (all keyReader) count() {
+// count sets Rows at its first call. Later calls add what a lock has changed.
+func (all keyReader) count(gone bool) {
 	for _, x := range all {
-		first := len(x.Rows) == 0
+		if gone { // its rows may still wait for their burial
+			clear(x.byRow)
+		}
+		now := make(map[string]int)
 		for row := range maps.Values(x.byRow) {
-			if x.Unreadable == nil {
-				x.Unreadable = row.err
-			}
+			x.Unreadable = cmp.Or(x.Unreadable, row.err)
 			for _, key := range row.keys {
-				if first || x.Rows[string(key)] == 0 {
-					x.Rows[string(key)]++
-				}
+				now[string(key)]++
 			}
 		}
-		x.byRow = make(map[string]rowKeys)
+		if x.Rows == nil {
+			x.Rows = now
+			continue
+		}
+		for key := range x.Rows {
+			if now[key] == 0 {
+				x.Undecided[key] = true
+			}
+		}
+		for key := range now {
+			if x.Rows[key] == 0 {
+				x.Rows[key], x.Undecided[key] = 1, true
+			}
+		}
 	}
 }
 
