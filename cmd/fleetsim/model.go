@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/model/deploys"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/functions"
 	"github.com/raftfleet/raftfleet/internal/testing/model/indexes"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
@@ -17,13 +18,19 @@ import (
 // shrinkRuns is how often a case of the model may run again to make it smaller.
 const shrinkRuns = 400
 
-func models(events io.Writer, features model.Features) (all []driver.Runner) {
+func models(events io.Writer, features model.Features, theme string) (all []driver.Runner) {
 	for _, t := range []model.Target{
 		model.Grouptest, sim.Model(events), model.Client, model.HTTP, model.Grouptest.WithTables(), sim.Model(events).WithTables(), model.Client.WithTables(),
 	} {
 		all = append(all, model.New(t, features))
 	}
-	return append(all, deploys.New(sim.Deploys(events), ""), past.New(sim.Past(events), ""), indexes.New(sim.Indexes(events), ""))
+	return append(all,
+		deploys.New(sim.Deploys(events), deploys.Theme(theme)),
+		past.New(sim.Past(events), past.Theme(theme)),
+		indexes.New(sim.Indexes(events), indexes.Theme(theme)),
+		functions.New(sim.Functions(events), theme),
+		functions.NewProgress(sim.Functions(events), theme),
+	)
 }
 
 // runModel runs the cases of the models until one fails, and returns the exit status.
@@ -38,9 +45,9 @@ func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 	} else if !s.noShrink {
 		search.ShrinkRuns = shrinkRuns
 	}
-	chosen := slices.DeleteFunc(models(events, s.features), func(m driver.Runner) bool { return s.target != "all" && s.target != m.String() })
+	chosen := slices.DeleteFunc(models(events, s.features, s.theme), func(m driver.Runner) bool { return s.target != "all" && s.target != m.String() })
 	if len(chosen) == 0 || s.json {
-		fmt.Fprintf(stderr, "fleetsim: --level model takes --target all or one of %v, and has no --json\n", models(nil, 0))
+		fmt.Fprintf(stderr, "fleetsim: --level model takes --target all or one of %v, and has no --json\n", models(nil, 0, ""))
 		return 2
 	}
 	if s.duration > 0 {

@@ -17,8 +17,9 @@ import (
 
 // Indexes returns the target that runs the cases of package indexes on simulated fleets. It is like Past.
 func Indexes(log io.Writer) indexes.Target {
-	return func(seed uint64, types func(node int) []group.Type, use func(indexes.Fleet)) error {
+	return func(seed uint64, nodes int, types func(node int) []group.Type, use func(indexes.Fleet)) error {
 		p := modelPlan(seed)
+		p.Size.Nodes, p.zones = nodes, nodes
 		p.Log, p.Faults, p.trueClocks, p.caseErases = log, p.Faults|Full, seed%4 != 0, true
 		if seed%5%2 == 1 { // a pass takes several steps, and a queue holds up to about five changes
 			r := rand.New(rand.NewPCG(seed, 0x6c696d697473))

@@ -3,7 +3,7 @@
 //	case.go     what a seed generates
 //	app.go      the builds of the application
 //	version.go  what objects have had, and which keys that gives them
-//	write.go    commands and transactions; read.go has lookups and pages, and edit.go the edits of operators
+//	write.go    commands and transactions; move.go has moves of keys, read.go lookups and pages, and edit.go the edits of operators
 //	run.go      the steps of a case; deploy.go, migrate.go, operate.go, lose.go and erase.go have the larger ones
 //	check.go    turning all calls into events; order.go searches for an order that explains them
 package indexes
@@ -14,9 +14,6 @@ import (
 	"slices"
 	"strings"
 )
-
-// Nodes is the size of the fleet.
-const Nodes = 3
 
 const (
 	typeName    = "club"
@@ -93,6 +90,7 @@ type Case struct {
 }
 
 type settings struct {
+	Nodes   int
 	First   build
 	Keys    int // of each index
 	Shards  int
@@ -100,6 +98,7 @@ type settings struct {
 	Expires bool
 	History bool
 	Edits   bool
+	Moves   bool // callers move and swap keys
 	// Interrupts lets faults begin during rewinds and restores.
 	Interrupts bool
 }
@@ -124,8 +123,11 @@ func generate(seed uint64, only Theme) *Case {
 	r := rand.New(rand.NewPCG(seed, 0x696e6465786573))
 	c := &Case{settings: settings{First: build{Code: 1, Rank: 1}, Keys: pick(r, 2, 4, 8), Shards: pick(r, 1, 2), Keyed: r.IntN(2) == 0}}
 	deeds := []deed{justCalls}
+	has := func(name Theme, chosen bool) bool {
+		return only == "" && chosen || slices.Contains(strings.Split(string(only), ","), string(name))
+	}
 	offer := func(t theme, chosen bool) {
-		if only == "" && chosen || slices.Contains(strings.Split(string(only), ","), string(t.name)) {
+		if has(t.name, chosen) {
 			deeds = append(deeds, t.deeds...)
 			c.Interrupts = c.Interrupts || t.name == interruptions
 		}
@@ -145,5 +147,10 @@ func generate(seed uint64, only Theme) *Case {
 	}
 	c.Expires, c.History = slices.Contains(deeds, expiry) && r.IntN(2) == 0, slices.Contains(deeds, rewind)
 	c.Edits = slices.Contains(deeds, edits)
+	plain := slices.Contains([]uint64{0, 7, 10}, seed%11) // these include the pinned seeds
+	c.Nodes, c.Moves = 3, has("moves", !plain && later.IntN(4) > 0)
+	if has("nodes", !plain) && !slices.Contains(deeds, recovery) { // a recovery needs a survivor that has all groups
+		c.Nodes = pick(later, 4, 5, 5, 6, 7)
+	}
 	return c
 }

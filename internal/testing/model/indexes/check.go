@@ -10,7 +10,10 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/serial"
 )
+
+type event = serial.Event[world]
 
 // Burst is about three times the most that one case has needed. PerMille is about twice the rate of the theme that needs the most.
 var (
@@ -49,7 +52,7 @@ func (r *runner) tally(began int64, kind string, err error) {
 
 // expect adds an event that changes nothing, and has just ended.
 func (r *runner) expect(began int64, kind, what string, holds func(*world) bool) {
-	r.events = append(r.events, &event{from: began, to: r.now(), kind: kind, what: what, holds: holds})
+	r.events = append(r.events, &event{From: began, To: r.now(), Kind: kind, What: what, Holds: holds})
 }
 
 // A promise is a span in which no row may get a key that another row has.
@@ -115,11 +118,11 @@ func (r *runner) check() {
 	for _, g := range r.pages {
 		r.addGaps(g)
 	}
-	switch stuck, w, decided := order(r.events); {
+	switch stuck, w, decided := serial.Order(r.events); {
 	case !decided:
 		r.GiveUp("the calls have too many orders")
 	case stuck != nil:
-		r.fail(stuck.kind, "from %s to %s: %s; the search has ended where%v", clock(stuck.from), clock(stuck.to), stuck.what, w)
+		r.fail(stuck.Kind, "from %s to %s: %s; the search has ended where%v", clock(stuck.From), clock(stuck.To), stuck.What, w)
 	}
 }
 
@@ -155,8 +158,8 @@ func (r *runner) addChange(c *call, from int64, what string, versions ...*versio
 		}
 	}
 	r.events = append(r.events, &event{
-		from: from, to: to, kind: "a write takes a key that is taken, or has seen what never was", what: fmt.Sprint(what, " makes ", versions, " with ", c.answers),
-		change: func(w *world) bool {
+		From: from, To: to, Kind: "a write takes a key that is taken, or has seen what never was", What: fmt.Sprint(what, " makes ", versions, " with ", c.answers),
+		Change: func(w *world) bool {
 			before := *w
 			return c.explains(w, versions) && r.keepsPromises(from, to, &before, w)
 		},
@@ -191,8 +194,8 @@ func (r *runner) addGaps(g *page) {
 				continue
 			}
 			r.events = append(r.events, &event{
-				from: g.from, to: g.to, kind: "a page lacks a row", what: fmt.Sprintf("%v lacks row %d of %s", g.index, slot, name),
-				holds: func(w *world) bool { return !g.selects(w[object].row(slot)) },
+				From: g.from, To: g.to, Kind: "a page lacks a row", What: fmt.Sprintf("%v lacks row %d of %s", g.index, slot, name),
+				Holds: func(w *world) bool { return !g.selects(w[object].row(slot)) },
 			})
 		}
 	}
@@ -200,7 +203,7 @@ func (r *runner) addGaps(g *page) {
 
 // mayMove reports whether a row may have gone from one key of a page to another while it was read.
 func (r *runner) mayMove(g *page, object, slot int) bool {
-	if slices.ContainsFunc(r.resets, func(e *event) bool { return e.from < g.to && e.to > g.from }) {
+	if slices.ContainsFunc(r.resets, func(e *event) bool { return e.From < g.to && e.To > g.from }) {
 		return true
 	}
 	return slices.ContainsFunc(r.versions[1:], func(v *version) bool {

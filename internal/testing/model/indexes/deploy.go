@@ -11,9 +11,9 @@ import (
 
 // A deployment is what the model knows of the builds.
 type deployment struct {
-	programs [Nodes]*program
+	programs []*program
 	// published has the builds that the catalog may have for each node.
-	published  [Nodes][]build
+	published  [][]build
 	newest     build // that has all indexes
 	ready      bool  // all nodes have that build, and its indexes have been ready since
 	proven     bool  // the fleet has had time to record the first build
@@ -23,7 +23,8 @@ type deployment struct {
 
 // install gives all nodes their first build. Its indexes hold from the first write on.
 func (r *runner) install(b build) {
-	for node := range Nodes {
+	r.programs, r.published = make([]*program, r.Nodes), make([][]build, r.Nodes)
+	for node := range r.Nodes {
 		r.programs[node], r.published[node] = r.newProgram(b), []build{b}
 	}
 	r.newest, r.ready = build{Code: 1, Rank: 1}, b.Code != 0
@@ -39,10 +40,18 @@ func (r *runner) deployAny() {
 	if b.Code != 0 && b.Rank != 0 && !b.Dropped && r.random.IntN(2) == 0 { // else it is rolled back
 		r.newest = b
 	}
-	r.deploy(b, r.random.Perm(Nodes)[:pick(r.random, 1, 2, 3, 3)]...)
+	r.deploy(b, r.random.Perm(r.Nodes)[:pick(r.random, 1, r.Nodes-1, r.Nodes, r.Nodes)]...)
 	if r.random.IntN(2) == 0 {
 		r.startCallers(allObjects, false, 0)()
 	}
+}
+
+func (r *runner) deployEverywhere(b build) {
+	nodes := make([]int, r.Nodes)
+	for i := range nodes {
+		nodes[i] = i
+	}
+	r.deploy(b, nodes...)
 }
 
 func (r *runner) deploy(b build, nodes ...int) {
@@ -69,7 +78,7 @@ func (r *runner) deploy(b build, nodes ...int) {
 
 // leadWithOldCatalog adds the unique indexes behind the back of a node, which then leads all objects. Only their stored policy tells it of the indexes.
 func (r *runner) leadWithOldCatalog() {
-	nodes := r.random.Perm(Nodes)
+	nodes := r.random.Perm(r.Nodes)
 	late, other, last := nodes[0], nodes[1], nodes[2]
 	leadAll := func(node int) {
 		for _, name := range objectNames {
@@ -77,7 +86,7 @@ func (r *runner) leadWithOldCatalog() {
 		}
 	}
 	r.drop()
-	r.deploy(r.newest, late, other)
+	r.deploy(r.newest, append([]int{late, other}, nodes[3:]...)...)
 	r.survey()
 	for _, x := range r.newest.unique() {
 		_ = r.empty(r.present.duplicates(x, new(world))) // if some remain, the indexes only get ready later
@@ -104,8 +113,8 @@ func (r *runner) mayGiveUp(x index) bool {
 		}
 		return nodes
 	}
-	drops := count(func(b build) bool { return b.Dropped }) > 0 && count(func(b build) bool { return b.Dropped || b.Code == 0 }) == Nodes
-	return drops || count(func(b build) bool { return b.Code != 0 && !slices.Contains(b.unique(), x) }) == Nodes
+	drops := count(func(b build) bool { return b.Dropped }) > 0 && count(func(b build) bool { return b.Dropped || b.Code == 0 }) == r.Nodes
+	return drops || count(func(b build) bool { return b.Code != 0 && !slices.Contains(b.unique(), x) }) == r.Nodes
 }
 
 // heal gives all nodes a build with all indexes, and deletes duplicates until those are ready.
@@ -113,7 +122,7 @@ func (r *runner) heal() {
 	if r.ready {
 		return
 	}
-	r.deploy(r.newest, 0, 1, 2)
+	r.deployEverywhere(r.newest)
 	r.Wait(3 * time.Second)
 	p := r.programs[0]
 	r.await("the indexes", func() error {
@@ -129,7 +138,7 @@ func (r *runner) heal() {
 		return errors.Join(failures...)
 	})
 	r.awaitIndexes()
-	for node := range Nodes {
+	for node := range r.Nodes {
 		r.published[node] = []build{p.build}
 	}
 	for _, x := range p.unique() {

@@ -57,7 +57,7 @@ func (r *runner) editObjects() {
 			for i := 0; i < 3 && r.Passing() && ctx.Err() == nil; i++ {
 				edit := &call{changes: []*change{c.anyEdit(object, ofState && i == 0)}}
 				r.editable[object] = r.now() + int64(2*calmAfter) // the job may take half of that
-				if err := r.write(ctx, n, pick(c.Rand, r.programs[:]...), edit); err != nil && !edit.refused {
+				if err := r.write(ctx, n, pick(c.Rand, r.programs...), edit); err != nil && !edit.refused {
 					return
 				}
 				r.editable[object] = 0

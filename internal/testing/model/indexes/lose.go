@@ -18,13 +18,13 @@ import (
 
 // reset adds the event in which some objects have got other versions, between a time and now. Unless it is forced, it must make no duplicates.
 func (r *runner) reset(from int64, what deed, then world, objects ...int) {
-	e := &event{from: from, to: r.now(), kind: string(what) + " makes a duplicate", what: fmt.Sprint("objects ", objects, " of", then)}
-	e.change = func(w *world) bool {
+	e := &event{From: from, To: r.now(), Kind: string(what) + " makes a duplicate", What: fmt.Sprint("objects ", objects, " of", then)}
+	e.Change = func(w *world) bool {
 		before := *w
 		for _, object := range objects {
 			w[object] = then[object]
 		}
-		return what == recovery || r.keepsPromises(e.from, e.to, &before, w)
+		return what == recovery || r.keepsPromises(e.From, e.To, &before, w)
 	}
 	r.events, r.resets = append(r.events, e), append(r.resets, e)
 }
@@ -288,7 +288,7 @@ func (r *runner) restoreFleet() {
 func (r *runner) recoverObject() {
 	const forGood, awayFor = 1000 * time.Hour, time.Minute
 	r.rest()
-	nodes, object := r.random.Perm(Nodes), r.random.IntN(objectCount)
+	nodes, object := r.random.Perm(r.Nodes), r.random.IntN(objectCount)
 	if r.present[object] == nil || slices.Contains(r.present[:], nil) { // the survivor's catalog must know all objects
 		return
 	}

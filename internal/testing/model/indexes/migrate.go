@@ -65,7 +65,7 @@ func (r *runner) migrate() {
 	r.Wait(10 * time.Second) // until a rebuild has all its shards
 	before, kind := r.allShards(), pick[migrations](r.random, changesKeys, keepsKeys)
 	r.migrations += kind
-	for _, node := range r.random.Perm(Nodes) {
+	for _, node := range r.random.Perm(r.Nodes) {
 		r.deploy(r.newest, node)
 		wait := r.startCallers(allObjects, old != nil, pick(r.random, 0, time.Second))
 		if r.random.IntN(4) == 0 {

@@ -40,9 +40,9 @@ func (r *runner) changeLeaders() {
 	r.shake()
 	for range 3 {
 		if name := pick(r.random, append(objectNames[:], "")...); name != "" {
-			r.Lead(name, r.random.IntN(Nodes))
+			r.Lead(name, r.random.IntN(r.Nodes))
 		} else if name = r.anyShard(); name != "" {
-			r.Lead(name, r.random.IntN(Nodes))
+			r.Lead(name, r.random.IntN(r.Nodes))
 		}
 	}
 }
@@ -91,7 +91,7 @@ func (r *runner) rebuild() {
 
 // drop rolls all nodes back, and drops the unique indexes. The callers then make duplicates.
 func (r *runner) drop() {
-	r.deploy(build{}, 0, 1, 2)
+	r.deployEverywhere(build{})
 	r.beside(2*time.Second, func() {
 		for _, x := range r.newest.unique() {
 			for _, p := range r.promises {

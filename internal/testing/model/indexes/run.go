@@ -54,7 +54,7 @@ type Fleet interface {
 }
 
 // A Target starts a fleet, calls use, and ends the fleet. Each node asks for its types whenever it starts.
-type Target func(seed uint64, types func(node int) []group.Type, use func(Fleet)) error
+type Target func(seed uint64, nodes int, types func(node int) []group.Type, use func(Fleet)) error
 
 // New returns the model that runs its cases in a target. Unless only is empty, they have just these themes, which are separated by commas.
 func New(t Target, only Theme) driver.Model[*Case] {
@@ -99,7 +99,7 @@ func (t Target) run(c *Case, seed uint64) driver.Result {
 	r := &runner{Result: driver.NewResult(), shaken: -int64(calmAfter)}
 	r.app = app{settings: c.settings, now: r.tick, note: r.note, changes: []*change{nil}, versions: []*version{nil}, known: make(map[string]*version)}
 	r.install(c.First)
-	err := t(seed, func(node int) []group.Type { return []group.Type{r.programs[node].Definition} }, func(fleet Fleet) {
+	err := t(seed, c.Nodes, func(node int) []group.Type { return []group.Type{r.programs[node].Definition} }, func(fleet Fleet) {
 		r.Fleet, r.start = fleet, fleet.Now()
 		for _, s := range c.steps {
 			if r.goesOn() {
@@ -193,7 +193,7 @@ func (r *runner) startCallers(objects []int, direct bool, lasting time.Duration)
 
 // callOnce makes any call with the build of any node, as a client may. Each call checks its own error.
 func (c caller) callOnce(ctx context.Context, n Node) {
-	p := pick(c.Rand, c.programs[:]...)
+	p := pick(c.Rand, c.programs...)
 	switch kind := c.IntN(100); {
 	case kind < 20 && p.Code != 0:
 		_ = c.lookUp(ctx, n, p, c.anyLookup(p))
@@ -204,6 +204,8 @@ func (c caller) callOnce(ctx context.Context, n Node) {
 		_ = c.write(ctx, n, p, c.anyTransaction())
 	case kind < 55 && !c.onlyCommands:
 		_ = c.write(ctx, n, p, c.anyFunction(p))
+	case kind < 70 && !c.onlyCommands && c.Moves && p.Code != 0:
+		c.move(ctx, n, p)
 	default:
 		_ = c.write(ctx, n, p, c.anyCommand())
 	}
@@ -229,7 +231,7 @@ func (r *runner) interrupt() {
 	case 0:
 		r.FillDisks()
 	case 1, 2:
-		r.Restart(r.random.IntN(Nodes))
+		r.Restart(r.random.IntN(r.Nodes))
 	default:
 		r.Fail(r.random.Uint64())
 	}
@@ -260,13 +262,13 @@ func (r *runner) do(d deed) {
 		r.beside(0, r.changeLeaders)
 	case staleCatalog: // the next step meets it
 		r.shake()
-		r.StarveCatalog(r.random.IntN(Nodes), pick(r.random, 3*time.Second, 15*time.Second))
+		r.StarveCatalog(r.random.IntN(r.Nodes), pick(r.random, 3*time.Second, 15*time.Second))
 	case shardDown:
 		r.stopShard()
 	case deploy:
 		r.beside(5*time.Second, r.deployAny)
 	case agree:
-		r.beside(8*time.Second, func() { r.deploy(r.newest, 0, 1, 2) })
+		r.beside(8*time.Second, func() { r.deployEverywhere(r.newest) })
 		r.heal()
 	case rebuild:
 		r.beside(pick(r.random, 300*time.Millisecond, 2*time.Second), r.rebuild)

@@ -160,11 +160,18 @@ func (a attempt) meets(p place, other row) bool {
 	return p != place{a.object, a.row.ID} && slices.ContainsFunc(a.index.keysOf(a.row), func(key int) bool { return a.index.has(other, key) })
 }
 
-func (a attempt) collidesIn(w *world) bool {
+func (a attempt) collidesIn(w *world, except ...place) bool {
 	for p, row := range w.all() {
-		if a.meets(p, row) {
+		if a.meets(p, row) && !slices.Contains(except, p) {
 			return true
 		}
 	}
 	return false
+}
+
+func (w world) String() (text string) {
+	for object, v := range w {
+		text += fmt.Sprintf("\n      %s has %v", objectNames[object], v)
+	}
+	return text
 }

@@ -17,6 +17,7 @@ type call struct {
 	changes []*change
 	// A function has a script, in which a lookup that finds a row may skip the next change.
 	script []instruction
+	frees  []place // the rows that a move deletes first, so they are no reason for ErrDuplicate
 
 	began   int64
 	applied int64    // when an edit has returned with success, or 0
@@ -252,11 +253,15 @@ func (r *runner) expectCollision(from, to int64, c *call, attempts []attempt) {
 	if c != nil && slices.ContainsFunc(attempts, c.competesWith) && r.Allow(ownDuplicate) {
 		return
 	}
+	var freed []place
+	if c != nil {
+		freed = c.frees
+	}
 	r.Counts["duplicates that were refused"]++
 	r.events = append(r.events, &event{
-		from: from, to: to, kind: "a free key is refused", what: fmt.Sprint(attempts),
-		holds: func(w *world) bool {
-			return slices.ContainsFunc(attempts, func(a attempt) bool { return a.collidesIn(w) })
+		From: from, To: to, Kind: "a free key is refused", What: fmt.Sprint(attempts),
+		Holds: func(w *world) bool {
+			return slices.ContainsFunc(attempts, func(a attempt) bool { return a.collidesIn(w, freed...) })
 		},
 	})
 }

@@ -1,0 +1,47 @@
+package model_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/functions"
+	"github.com/raftfleet/raftfleet/internal/testing/model/indexes"
+	"github.com/raftfleet/raftfleet/internal/testing/sim"
+)
+
+func TestCompetingFunctionsAreSerializable(t *testing.T) {
+	search(t, functions.New(sim.Functions(nil), *theme), 1, 24)
+}
+
+func TestNoCallWaitsForATimeout(t *testing.T) {
+	search(t, functions.NewProgress(sim.Functions(nil), *theme), 1, 24)
+}
+
+func TestCompetingFunctionsReachEverything(t *testing.T) {
+	reach(t, functions.New(sim.Functions(nil), "mixed,moves,ends"),
+		"Atomically returns an error", "Atomically runs three times", "Atomically looks up after End",
+		"Atomically commits after ErrDuplicate", "Atomically commits after ErrNoGroup", "Atomically commits after errRefused",
+		"Atomically moves a key", "Atomically moves several keys", "Transact moves a key", "Transact moves several keys")
+}
+
+func TestTheModelOfIndexesMovesKeys(t *testing.T) {
+	reach(t, indexes.New(sim.Indexes(nil), "moves,nodes,layouts"), "moves", "swaps")
+}
+
+// reach tries seeds until their cases have counted everything that is missing.
+func reach(t *testing.T, m driver.Runner, missing ...string) {
+	integration.Only(t)
+	t.Parallel()
+	for seed := uint64(1); len(missing) > 0; seed++ {
+		if seed > 30 {
+			t.Fatalf("no case has %q", missing)
+		}
+		f := m.Try(seed)
+		if f.Violation != nil {
+			t.Fatal(f)
+		}
+		missing = slices.DeleteFunc(missing, func(what string) bool { return f.Counts[what] > 0 })
+	}
+}

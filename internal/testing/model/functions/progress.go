@@ -1,0 +1,87 @@
+package functions
+
+import (
+	"slices"
+	"time"
+)
+
+// The terms of the limits that DESIGN.md states under "Progress".
+const (
+	tripsPerCall   = 6
+	tripsPerOp     = 6
+	runsOfFunction = 3
+	spareTrips     = 30                     // to create or wake an object, and to find its leader
+	spareTime      = 150 * time.Millisecond // for ticks and short backoffs, which do not shrink with the round trip
+)
+
+// size returns the round trips that one run of a call may take if it waits for nobody.
+func (c call) size() int {
+	size := tripsPerCall
+	for _, o := range c.ops {
+		size += tripsPerOp + len(o.Insert)
+	}
+	return size
+}
+
+// cost returns the round trips that all runs of a call may take.
+func (c call) cost() int {
+	if c.kind == function {
+		return runsOfFunction * c.size()
+	}
+	return c.size()
+}
+
+func (r *runner) limit(trips int) time.Duration {
+	return spareTime + time.Duration(spareTrips+trips)*r.RoundTrip
+}
+
+func (r *runner) checkProgress() {
+	r.checkStalls()
+	for _, rec := range r.records {
+		trips := rec.size()
+		if ahead := r.costAhead(rec); ahead > 0 {
+			trips = rec.cost() + ahead
+		}
+		if took, limit := time.Duration(rec.to-rec.from), r.limit(trips); took > limit {
+			r.fail("a call takes too long", "%v, or %d round trips, where the limit is %v:\n    %v", took, took/r.RoundTrip, limit, rec)
+		}
+	}
+}
+
+// costAhead adds up the largest call that each other caller has had in flight beside a call. If all their calls
+// counted, a call that starves would raise its own limit.
+func (r *runner) costAhead(rec *record) (total int) {
+	largest := make([]int, len(r.round.callers)+1)
+	for _, other := range r.records {
+		if other != rec && other.from < rec.to && other.to > rec.from {
+			largest[other.caller] = max(largest[other.caller], other.cost())
+		}
+	}
+	for _, cost := range largest {
+		total += cost
+	}
+	return total
+}
+
+// checkStalls fails if calls are in flight, and none of them gets an answer for too long. This limit does not grow
+// with the number of callers.
+func (r *runner) checkStalls() {
+	times := slices.Clone(r.answered)
+	for _, rec := range r.records {
+		times = append(times, rec.from, rec.to)
+	}
+	slices.Sort(times)
+	for i := 1; i < len(times); i++ {
+		from, to := times[i-1], times[i]
+		var waiting []int
+		largest := 0
+		for _, rec := range r.records {
+			if rec.from <= from && rec.to >= to {
+				waiting, largest = append(waiting, rec.id), max(largest, rec.size())
+			}
+		}
+		if limit := r.limit(largest); waiting != nil && time.Duration(to-from) > limit {
+			r.fail("all calls stall", "the calls %v get no answer from %s to %s ms, where the limit is %v", waiting, clock(from), clock(to), limit)
+		}
+	}
+}
