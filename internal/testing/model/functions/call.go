@@ -192,5 +192,8 @@ func (rec *record) String() string {
 	for _, s := range rec.seen {
 		fmt.Fprintf(&b, "%s%v %v", when(rec.kind != plain, "\n        ", clock(s.at), " "), s.op, s.answer)
 	}
+	if rec.kind == function && rec.err != nil {
+		fmt.Fprintf(&b, "\n        of %.600s", rec.call)
+	}
 	return b.String() + when(rec.err != nil, "\n        FAILS: ", rec.err)
 }

@@ -207,10 +207,17 @@ func (r *runner) send(ctx context.Context, n Node, p *program, c *call) (made []
 	return made, nil, err
 }
 
+// maxRuns is far more than the few callers of a step can cause.
+const maxRuns = 200
+
 func (r *runner) runFunction(ctx context.Context, n Node, p *program, c *call) (made []int, answers []lookup, err error) {
 	runs := 0
 	_, err = group.Atomically(ctx, n.Node, func(tx group.Caller) (_ group.None, err error) {
 		made, answers, runs = nil, nil, runs+1
+		if runs > maxRuns {
+			r.fail("a function keeps running again", "%v", c)
+			return group.None{}, errFails
+		}
 		skips := false
 		for _, in := range c.script {
 			if l := in.lookup; in.change == nil {
