@@ -39,7 +39,9 @@ func (r *runner) checkProgress() {
 	r.checkStalls()
 	for _, rec := range r.records {
 		trips := rec.size()
-		if ahead := r.costAhead(rec); ahead > 0 {
+		// A new object keeps no record of a trial, so a function that returns its time runs again even if it is alone.
+		echoes := slices.ContainsFunc(rec.ops, func(o op) bool { return o.Echo })
+		if ahead := r.costAhead(rec); ahead > 0 || echoes {
 			trips = rec.cost() + ahead
 		}
 		if took, limit := time.Duration(rec.to-rec.from), r.limit(trips); took > limit {
