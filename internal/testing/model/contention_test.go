@@ -20,18 +20,18 @@ func TestNoCallWaitsForATimeout(t *testing.T) {
 }
 
 func TestCompetingFunctionsReachEverything(t *testing.T) {
-	reach(t, functions.New(sim.Functions(nil), "mixed,moves,ends"),
+	reachCounts(t, functions.New(sim.Functions(nil), "mixed,moves,ends"),
 		"Atomically returns an error", "Atomically runs three times", "Atomically looks up after End",
 		"Atomically commits after ErrDuplicate", "Atomically commits after ErrNoGroup", "Atomically commits after errRefused",
 		"Atomically moves a key", "Atomically moves several keys", "Transact moves a key", "Transact moves several keys")
 }
 
 func TestTheModelOfIndexesMovesKeys(t *testing.T) {
-	reach(t, indexes.New(sim.Indexes(nil), "moves,nodes,layouts"), "moves", "swaps")
+	reachCounts(t, indexes.New(sim.Indexes(nil), "moves,nodes,layouts"), "moves", "swaps")
 }
 
-// reach tries seeds until their cases have counted everything that is missing.
-func reach(t *testing.T, m driver.Runner, missing ...string) {
+// reachCounts tries seeds until their cases have counted everything that is missing.
+func reachCounts(t *testing.T, m driver.Runner, missing ...string) {
 	integration.Only(t)
 	t.Parallel()
 	for seed := uint64(1); len(missing) > 0; seed++ {
