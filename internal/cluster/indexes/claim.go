@@ -45,7 +45,7 @@ func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globali
 		for i := range rounds {
 			r := &rounds[i]
 			r.dropNeedlessRivals(foundTaken)
-			r.report(v, foundTaken)
+			r.report(v)
 			rivals, granted = append(rivals, r.rivals...), granted+len(r.claims)-len(r.refused)
 		}
 		if !v.Again && len(rivals) == 0 && len(c.Relied) > 0 {
@@ -143,19 +143,14 @@ func (r *round) dropNeedlessRivals(foundTaken bool) {
 }
 
 // report adds all verdicts but those on contended keys.
-func (r *round) report(v *globalindex.Verdicts, foundTaken bool) {
+func (r *round) report(v *globalindex.Verdicts) {
 	v.Again = v.Again || r.again
-	if foundTaken && v.Free == nil {
-		v.Free = make(map[globalindex.Key]bool)
-	}
 	for _, c := range r.claims {
 		switch err, owner := r.refused[c.Key.Key], r.owners[c.Key.Key]; {
 		case owner != "":
 			v.RefuseFor(owner, c.Key, err)
 		case err != nil && err != globalindex.ErrContended:
 			v.Refuse(c.Key, err)
-		case foundTaken && !r.again && !c.Moves:
-			v.Free[c.Key] = true
 		}
 	}
 }

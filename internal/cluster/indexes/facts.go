@@ -65,8 +65,8 @@ func (s *Service) confirmFacts(ctx context.Context, r *globalindex.Read) (*globa
 	}
 }
 
-// confirmRelied checks that the keys on which an evaluation relies are still taken, and withdraws the verdicts on those that are not.
-// It returns the rivals that are about to free one.
+// confirmRelied checks that the keys on which an evaluation relies are still taken or free, and corrects the verdicts on those that are
+// not. It returns the rivals that are about to change one.
 func (s *Service) confirmRelied(ctx context.Context, c *globalindex.Claims, verdicts *globalindex.Verdicts) []rival {
 	ctx, cancel := s.Exec.WithTimeout(ctx, claimTime)
 	defer cancel()
@@ -75,7 +75,11 @@ func (s *Service) confirmRelied(ctx context.Context, c *globalindex.Claims, verd
 	for _, claim := range c.Relied {
 		if !added[claim.Key] {
 			added[claim.Key] = true
-			v.facts.Add(c.Type, claim.Shape, globalindex.KeyFact{Key: claim.Key.Key})
+			fact := globalindex.KeyFact{Key: claim.Key.Key}
+			if !claim.Vacant {
+				fact.Owners = []string{globalindex.Hidden}
+			}
+			v.facts.Add(c.Type, claim.Shape, fact)
 		}
 	}
 	changed, rivals, err := v.confirm(ctx)
@@ -86,8 +90,13 @@ func (s *Service) confirmRelied(ctx context.Context, c *globalindex.Claims, verd
 		return nil
 	}
 	for _, k := range v.keys {
-		if len(k.owners) == 0 {
-			delete(verdicts.Refused, globalindex.Key{Index: k.of.Shape.Name, Key: k.Key})
+		switch key := (globalindex.Key{Index: k.of.Shape.Name, Key: k.Key}); {
+		case v.isTrue(k):
+		case len(k.owners) == 0:
+			delete(verdicts.Refused, key)
+		default: // a lock may be about to free it, so a command that fails at it must confirm it too
+			verdicts.RefuseFor(k.owners[0].name, key, globalindex.Taken(key.Index))
+			verdicts.Old = true
 		}
 	}
 	verdicts.Again = changed != ""
@@ -139,7 +148,7 @@ func (v *survey) compare() (changed string, rivals []rival) {
 
 func (v *survey) isTrue(k *surveyedKey) bool {
 	if v.except != "" {
-		return len(k.owners) > 0
+		return (len(k.owners) > 0) == (len(k.Owners) > 0)
 	}
 	if k.MovesTo != "" {
 		keeps := func(o owner) bool { return !o.yields && o.name != k.MovesTo }

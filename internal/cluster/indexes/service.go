@@ -230,7 +230,8 @@ func (s *Service) Read(ctx context.Context, r *globalindex.Read) (result globali
 	if err := r.Check(); err != nil {
 		return result, err
 	}
-	if (r.Verb == globalindex.Lookup || r.Verb == globalindex.Page) && restoresWholeFleet(s.Catalog.Load()) {
+	readsRows := r.Verb == globalindex.Lookup || r.Verb == globalindex.Page || r.Facts != nil && len(r.Facts.Indexes) > 0
+	if readsRows && restoresWholeFleet(s.Catalog.Load()) {
 		return globalindex.Result{NotReady: "the fleet is being restored"}, nil
 	}
 	switch r.Verb {

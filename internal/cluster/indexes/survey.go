@@ -21,7 +21,7 @@ type survey struct {
 	*Service
 	facts    *globalindex.Facts
 	prefix   string // see globalindex.Read
-	except   string // an object that does not count. The facts then only say that some other object has each key
+	except   string // an object that does not count. The facts then only say whether some other object has each key
 	recorded bool   // hasSameEntries will be called
 
 	keys  []*surveyedKey // in the order of the facts

@@ -21,6 +21,8 @@ type Claim struct {
 	// Moves says that the key comes from another object of the transaction. The claim is granted beside that object's entry,
 	// and the coordinator confirms that the object gives up the key.
 	Moves bool
+	// Vacant says that the command has failed, so the key is not claimed. Its error only relies on the key being free.
+	Vacant bool
 }
 
 // Claims are what must be granted before the entry of an evaluation is proposed. The commands have run as if they were.
@@ -30,7 +32,7 @@ type Claims struct {
 	Life         uint64
 	Policy       Version // that the object follows
 	Keys         []Claim
-	// Relied are refused claims after which a command has gone on. Their keys must still be taken once the others are granted.
+	// Relied are keys that commands have only observed. Once the others are granted, these must be taken or Vacant, all at one moment.
 	Relied []Claim
 	// Doubtful says that the object may never get some of the keys, because a command has failed or a transaction is undecided.
 	Doubtful bool
@@ -42,7 +44,6 @@ type Claims struct {
 type Verdicts struct {
 	Refused map[Key]error
 	Owners  map[Key]string // of the keys that are taken
-	Free    map[Key]bool   // the keys that no other object had when it last found one taken
 	// Old says that some verdicts may be older than the commands, so each one that a command meets must be confirmed.
 	Old bool
 	// Await is set if a key is contended. It calls done, from any goroutine, when the other writes have ended or have taken too long.

@@ -16,6 +16,7 @@ import (
 const (
 	MaxPageRows  = 1000
 	MaxIncluding = 64
+	MaxOwners    = 1000 // keys, for the verb Owners
 )
 
 // A Verb says what a Read asks for.
@@ -130,7 +131,7 @@ func DecodeRead(query []byte) (*Read, error) {
 // Check returns an error for a read that is past a limit, or that no program makes.
 func (r *Read) Check() error {
 	switch {
-	case (r.Verb == Owners || r.Verb == Confirm) && r.Facts != nil && r.Facts.fit():
+	case (r.Verb == Owners || r.Verb == Confirm) && r.Facts != nil && r.Facts.fit() && (r.Verb == Confirm || r.Facts.Count() <= MaxOwners):
 	case r.Verb > Describe, r.Facts != nil, r.Verb == Lookup && !r.Shape.Unique, (r.Verb == Page || r.Verb == CatchUp) && r.Span == nil, len(r.Skip) > typedef.MaxGroups:
 		return fmt.Errorf("%w: this is not a read of a global index", tables.ErrInvalid)
 	case r.Verb == Page && r.Span.Limit < 1:

@@ -30,11 +30,8 @@ func (a *Attempt) isRefusedByRelease6(err error) bool {
 // ErrTooManyTaken is the error of a call that keeps trying keys that are taken.
 var ErrTooManyTaken = errors.New("the command has tried too many keys that are taken")
 
-const (
-	// maxVerdictRounds limits the trials of one call. A command that looks for a free key needs one for each key that is taken.
-	maxVerdictRounds = 200
-	keysAtOnce       = 1000
-)
+// maxVerdictRounds limits the trials of one call. A command that looks for a free key needs one for each key that is taken.
+const maxVerdictRounds = 200
 
 // tryWithKeys tries the last of an object's steps until it is refused exactly the keys that other objects have.
 func (a *Attempt) tryWithKeys(ctx context.Context, to Object, o *object, steps typedef.Steps) (typedef.TrialAnswer, error) {
@@ -83,7 +80,7 @@ func (a *Attempt) newlyTaken(ctx context.Context, to Object, uses []globalindex.
 			}
 		}
 		unknown := slices.DeleteFunc(slices.Clone(given), func(k *uniqueKey) bool { return k.known })
-		for some := range slices.Chunk(unknown, keysAtOnce) {
+		for some := range slices.Chunk(unknown, globalindex.MaxOwners) {
 			if err := a.findOwners(ctx, x, some, false); err != nil {
 				return nil, err
 			}
@@ -131,7 +128,11 @@ func (a *Attempt) survey(ctx context.Context, verb globalindex.Verb, facts globa
 // awaitKeys waits for the transactions that are about to change the keys of an attempt that is over. The next attempt cannot do that
 // once it holds objects.
 func (a *Attempt) awaitKeys() {
-	if facts := a.keys.facts(func(k *uniqueKey) bool { return k.known }); facts.Count() > 0 {
-		_, _ = a.survey(a.ctx, globalindex.Owners, facts) // the next attempt meets the error itself
+	for _, x := range a.keys.indexes {
+		for some := range slices.Chunk(x.keys, globalindex.MaxOwners) {
+			if a.tracking != tracked || a.findOwners(a.ctx, x, some, false) != nil { // the next attempt meets the error itself
+				return
+			}
+		}
 	}
 }

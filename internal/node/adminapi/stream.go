@@ -166,6 +166,9 @@ func (n *Node) acceptTransaction(q *callstream.Request, rights httpapi.Rights) *
 	}
 	q.Options.Holds = len(steps) > 0 && steps[0].Role.ManagesHolds()
 	for i, step := range steps {
+		if step.Role == typedef.Concludes {
+			return invalidCall("only nodes may store the outcome of listed steps")
+		}
 		if step.Role == typedef.Absent && step.Group == globalindex.Reserved {
 			if refusal := acceptMisses(&steps[i], rights); refusal != nil {
 				return refusal

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -158,24 +159,32 @@ func (p *Poster) Rand(n int) int { return p.Router.Rand(n) }
 
 // Within returns a poster that limits the time for the beginning of a transaction.
 func (p *Poster) Within(timeout time.Duration) coordinator.Poster {
-	return beginsWithin{p, p.Exec.Monotonic() + int64(timeout)}
+	return &beginsWithin{Poster: p, until: p.Exec.Monotonic() + int64(timeout)}
 }
 
 type beginsWithin struct {
 	*Poster
-	until int64 // monotonic
+	until int64       // monotonic
+	begun atomic.Bool // the transaction may have to be sent again, and the limit does not apply to that
 }
 
-func (p beginsWithin) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+func (p *beginsWithin) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+	if p.begun.Load() || !requests[0].Begins() {
+		return p.Poster.Post(ctx, to, requests...)
+	}
+	results := p.begin(ctx, to, requests...)
+	status := results[0].Value.Status
+	p.begun.Store(results[0].Err == nil && (status == protocol.StatusDone || status == protocol.StatusPending))
+	return results
+}
+
+func (p *beginsWithin) begin(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	left := time.Duration(p.until - p.Exec.Monotonic())
 	if requests[0].Kind == protocol.RequestDirect && left > 4*probeTime { // a caller with less time makes no other attempt
 		return p.postDirect(ctx, to, requests[0], left)
 	}
-	if requests[0].Begins() {
-		limited, cancel := p.WithTimeout(ctx, left)
-		defer cancel()
-		ctx = limited
-	}
+	ctx, cancel := p.WithTimeout(ctx, left)
+	defer cancel()
 	return p.Poster.Post(ctx, to, requests...)
 }
 
@@ -183,7 +192,7 @@ func (p beginsWithin) Post(ctx context.Context, to coordinator.Address, requests
 const probeTime = 500 * time.Millisecond
 
 // postDirect ignores the limit if the coordinator has a leader by then. A direct transaction does not report that it has begun, so that must do as a sign.
-func (p beginsWithin) postDirect(ctx context.Context, to coordinator.Address, r protocol.Request, limit time.Duration) []group.Result[protocol.Answer] {
+func (p *beginsWithin) postDirect(ctx context.Context, to coordinator.Address, r protocol.Request, limit time.Duration) []group.Result[protocol.Answer] {
 	limited, cancel := scheduler.WithCancel(ctx, p.Exec.Exec)
 	defer cancel()
 	stop := p.Exec.AfterFunc(limit-probeTime, func() {

@@ -28,9 +28,10 @@ type TrialPoster interface {
 
 // A standIn is the txfunc.Fleet of the function that stands in for listed steps.
 type standIn struct {
-	poster  TrialPoster
-	listed  submission
-	outcome typedef.Outcome // of the listed steps, after the last run
+	poster   TrialPoster
+	listed   submission
+	outcome  typedef.Outcome // of the listed steps, after the last run
+	askedKey bool            // the last run has sent a commit
 }
 
 var (
@@ -50,6 +51,11 @@ func runAsFunction(ctx context.Context, p TrialPoster, listed submission) (typed
 	if err == errStepFailed && f.Key != nil && s.outcome.Answered {
 		_, err = s.Transact(ctx, typedef.Steps{f.Key.Step(typedef.OutcomeFormat.Append(nil, s.outcome))})
 	}
+	if f.Key != nil && err != nil && !s.askedKey && ctx.Err() == nil { // it may have failed because another call with the key has succeeded
+		if o, _, err := listed.send(ctx); err != nil || !transaction.NeedsFunction(o) && !transaction.IsContended(o) {
+			return o, err
+		}
+	}
 	if err == nil || err == errStepFailed || err == errCommitFailed {
 		return s.outcome, nil
 	}
@@ -63,6 +69,7 @@ func runAsFunction(ctx context.Context, p TrialPoster, listed submission) (typed
 
 // call is the function. After a failure it goes on with the groups of earlier names, since the first failure by name counts.
 func (s *standIn) call(ctx context.Context, a *txfunc.Attempt) (outcome []byte, err error) {
+	s.askedKey = false
 	results, failedIn := make([][]byte, len(s.listed.steps)), ""
 	for i, step := range s.listed.steps {
 		if failedIn != "" && step.Group >= failedIn {
@@ -123,6 +130,7 @@ func (s *standIn) Transact(ctx context.Context, steps typedef.Steps) ([][]byte, 
 	keyed := s.listed.begin.ID != protocol.ID{}
 	t := submission{poster: s.poster, begin: s.listed.begin, steps: steps, names: steps.Groups(), ordered: true}
 	t.begin.Body = typedef.StepsFormat.Append(nil, steps)
+	s.askedKey = true
 	o, _, err := t.run(ctx)
 	switch {
 	case err != nil:

@@ -79,7 +79,7 @@ func (c *call) rehearse(l *Lock, steps typedef.Steps, transient bool) typedef.Ou
 		outcome = c.repeat(l, steps)
 	}
 	if outcome = c.weighRefusals(steps, outcome, before); outcome.Failed {
-		d.DropFailedClaims(before)
+		d.GiveUpClaims(before)
 		return outcome
 	}
 	l.Held, c.ends = d.Held(before, transient), d.Ended()

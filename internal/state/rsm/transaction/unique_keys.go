@@ -67,7 +67,7 @@ func (c *call) weighRefusals(steps typedef.Steps, o typedef.Outcome, since trial
 // must stay taken until all objects are locked, or another step may free it.
 func (c *call) outreaches(r trial.Refusal) bool {
 	owner := c.stage.Draft.Leader.Verdicts.Owners[r.Key]
-	return errors.Is(r.Err, group.ErrDuplicate) && (r.Relied || slices.Contains(c.groups, owner))
+	return errors.Is(r.Err, group.ErrDuplicate) && (r.WentOn || slices.Contains(c.groups, owner))
 }
 
 // standIn returns the step that Concludes, or nil.

@@ -18,7 +18,8 @@ import (
 type Refusal struct {
 	globalindex.Claim
 	Err    error
-	Relied bool // see globalindex.Claims.Relied
+	WentOn bool // the command has not failed at it
+	relied bool // see globalindex.Claims.Relied
 }
 
 // Claim notes that a command takes a key. It returns the verdict if the key was refused.
@@ -29,7 +30,7 @@ func (t *Trial) Claim(c globalindex.Claim) error {
 			return globalindex.Taken(c.Index)
 		}
 	} else if err := t.Leader.Verdicts.Of(&c); err != nil {
-		t.refusals = append(t.refusals, Refusal{Claim: c, Err: err, Relied: t.Leader.Verdicts.Old})
+		t.refusals = append(t.refusals, Refusal{Claim: c, Err: err, relied: t.Leader.Verdicts.Old})
 		return err
 	}
 	t.claims = append(t.claims, c)
@@ -59,24 +60,31 @@ func (t *Trial) ForgetClaims(since Mark) {
 	t.claims, t.refusals = t.claims[:since.claims], t.refusals[:since.refusals]
 }
 
-// noteReliance is called after each command. One that fails at its only refusal has taken effect when the key was seen to be taken.
-// Any other has done more after that.
+// noteReliance is called after each command. If it has failed at its only key, and nothing before it has changed the object, it has taken
+// effect when that key was seen to be taken. Any other refusal must be confirmed.
 func (t *Trial) noteReliance(before Mark, failed bool) {
-	if met := t.Refusals(before); !failed || len(met) > 1 {
-		for i := range met {
-			met[i].Relied = true
-		}
-	} else {
-		t.DropFailedClaims(before)
+	met := t.Refusals(before)
+	for i := range met {
+		met[i].WentOn = !failed || len(met) > 1
+		met[i].relied = met[i].relied || met[i].WentOn || before.rows > 0 || before.states > 0
+	}
+	if failed {
+		t.GiveUpClaims(before)
 	}
 }
 
-// DropFailedClaims is called if the commands since a mark have failed. If the cause is a single duplicate, it is enough that their
-// other keys were seen to be free. To claim these would make all commands that fail in this way queue for them.
-func (t *Trial) DropFailedClaims(since Mark) {
-	if met := t.Refusals(since); len(met) == 1 && !met[0].Relied && errors.Is(met[0].Err, tables.ErrDuplicate) {
-		kept := slices.DeleteFunc(t.claims[since.claims:], func(c globalindex.Claim) bool { return t.Leader.Verdicts.Free[c.Key] })
-		t.claims = t.claims[:since.claims+len(kept)]
+// GiveUpClaims is called if the commands since a mark have failed. If they have met a duplicate, their other keys become Vacant. To claim
+// these would make all commands that fail in this way queue for them.
+func (t *Trial) GiveUpClaims(since Mark) {
+	claims, met := t.claims[since.claims:], t.Refusals(since)
+	if len(claims) == 0 || t.IsTrial || !t.Has(feature.TrackedKeys) || t.Refused(since, tables.ErrDuplicate) == nil {
+		return
+	}
+	for i := range claims {
+		claims[i].Vacant = true
+	}
+	for i := range met {
+		met[i].relied = true
 	}
 }
 
@@ -84,17 +92,22 @@ func (t *Trial) DropFailedClaims(since Mark) {
 func (d *Draft) Claimed(policy globalindex.Version) *globalindex.Claims {
 	var relied []globalindex.Claim
 	for _, r := range d.refusals {
-		if r.Relied && errors.Is(r.Err, tables.ErrDuplicate) && !errors.Is(r.Err, globalindex.ErrSibling) && !d.IsTrial && d.Has(feature.TrackedKeys) {
+		if r.relied && errors.Is(r.Err, tables.ErrDuplicate) && !errors.Is(r.Err, globalindex.ErrSibling) && !d.IsTrial && d.Has(feature.TrackedKeys) {
 			relied = append(relied, r.Claim)
 		}
 	}
 	if len(d.claims)+len(relied) == 0 || d.tracker.on {
 		return nil
 	}
+	keys := d.claims
+	if isVacant := func(c globalindex.Claim) bool { return c.Vacant }; slices.ContainsFunc(keys, isVacant) {
+		relied = append(relied, slices.DeleteFunc(slices.Clone(keys), func(c globalindex.Claim) bool { return !c.Vacant })...)
+		keys = slices.DeleteFunc(slices.Clone(keys), isVacant)
+	}
 	s := &d.State
 	c := &globalindex.Claims{
 		Type: s.Type.TypeName(), Object: s.Name, Stamp: globalindex.Stamp{Group: s.Group, Index: s.Index + 1}, Life: globalindex.LifeOf(s.Ledger.Life()),
-		Policy: policy, Keys: d.claims, Relied: relied, Trial: d.IsTrial,
+		Policy: policy, Keys: keys, Relied: relied, Trial: d.IsTrial,
 	}
 	c.Doubtful = slices.ContainsFunc(d.claims, func(c globalindex.Claim) bool { return c.Transaction != [16]byte{} }) || s.Ledger.Locked()
 	for _, run := range d.Runs {

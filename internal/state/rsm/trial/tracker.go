@@ -9,7 +9,7 @@ import (
 )
 
 // A tracker notes what the calls of a transaction function do with unique keys. Only the function's caller knows what it has done
-// in other objects, so the caller decides which keys are refused, and the coordinator confirms its reasons.
+// in other objects, so the caller decides which keys are refused, and asks the coordinator to confirm why.
 type tracker struct {
 	on      bool
 	refused []globalindex.Key
