@@ -63,6 +63,7 @@ type commandCall struct {
 	created     bool                 // there was no group, and this call had one created
 	unreadable  bool                 // the leader has refused the last attempt, since its build cannot read it
 	dormant     bool                 // the group lingers, and this call cannot create the next one
+	withdrawn   error                // what the call returns if no copy of its command was applied, see withdraw
 	plain       bool                 // it is a request only because of its token
 	creates     *calloption.OnDemand // of a client's command, whose options create nothing
 
@@ -168,7 +169,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				c.limitWait(route, &o)
 				a := c.router.sendCommand(ctx, route, &c.command, c.span, c.backoff.attemptDeadline(c.deadline))
 				if err = c.settle(route, &a); err == nil {
-					return protocol.DecodeResult(a.result)
+					return c.decode(a.result)
 				}
 			}
 		}

@@ -80,7 +80,7 @@ func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, er
 func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeName string) (err error) {
 	if o == nil {
 		c.dormant = true
-		return fmt.Errorf("group %q has ended: %w", c.name, group.ErrNoGroup)
+		return c.withdraw(fmt.Errorf("group %q has ended: %w", c.name, group.ErrNoGroup))
 	}
 	ctx, cancel := scheduler.WithDeadline(ctx, c.router.Exec, c.deadline)
 	defer cancel()
@@ -92,6 +92,28 @@ func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeNa
 	c.created, err = c.router.Groups.Revive(ctx, c.name, typeName, o)
 	c.resumed = c.router.Exec.Now()
 	return err
+}
+
+// withdraw returns the error of a call whose group has ended, or nil if the call must first make its outcome certain. An attempt that has
+// waited long for a lock is unanswered, and could still be applied if the group were woken. So the call uses up its ID with a request
+// that does nothing: it asks for the outcome of a transaction that never was.
+func (c *commandCall) withdraw(ended error) error {
+	if !c.proposed || c.repeated || c.withdrawn != nil {
+		return ended
+	}
+	nothing := protocol.Request{Kind: protocol.RequestCollect}
+	c.withdrawn, c.command.Request, c.command.Body = ended, true, nothing.Encode()
+	return nil
+}
+
+// decode returns the answer of the group.
+func (c *commandCall) decode(answer []byte) ([]byte, error) {
+	result, err := protocol.DecodeResult(answer)
+	if c.withdrawn != nil && err == group.ErrSessionExpired { // else the session had the command's own answer
+		c.proposed = false
+		return nil, c.withdrawn
+	}
+	return result, err
 }
 
 // discardEmpty ends the object that this call has created, if no command has succeeded there.
