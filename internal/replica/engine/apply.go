@@ -70,8 +70,8 @@ func (e *applyEvents) Encoded(err error) {
 		return
 	}
 	m.whileRunning(func() {
-		if m.unsaved != why {
-			m.unsaved = why
+		if m.unsaved() != why {
+			m.openRare().unsaved = why
 			m.publish()
 		}
 	})

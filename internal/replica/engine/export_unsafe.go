@@ -128,7 +128,7 @@ func (h *Snapshots) Unfence(g ident.GroupID, number uint64) error {
 		ended = true
 		m.applier.SetHalting(false)
 		unreported := m.unreportedWrites()
-		m.unreported = nil
+		m.openRare().unreported = nil
 		if m.setFence(0); !m.running() {
 			return
 		}

@@ -58,8 +58,7 @@ type member struct {
 	upkeep     upkeep
 	election   election
 	fenced     uint64      // see Info.Fenced
-	unreported *[]uint64   // writes that became durable while the member was fenced; nil if there are none
-	unsaved    string      // see Info.Unsaved
+	rare       *rareFields // nil until one of them is set
 	succession *succession // nil unless it has failed
 
 	// inline is where the core is, and where the slices of a group with one call at a time begin. Among many groups, each allocation of its own that
@@ -80,7 +79,7 @@ type member struct {
 // would acknowledge the write.
 func (m *member) persisted(ticket uint64) {
 	if m.fenced != 0 {
-		m.unreported = new(append(m.unreportedWrites(), ticket))
+		m.openRare().unreported = append(m.unreportedWrites(), ticket)
 		return
 	}
 	m.core.Persisted(ticket)
@@ -95,11 +94,31 @@ func (m *member) persisted(ticket uint64) {
 	m.loop.touch(m)
 }
 
+// rareFields are those that few members need.
+type rareFields struct {
+	unreported []uint64 // writes that became durable while the member was fenced
+	unsaved    string   // see Info.Unsaved
+}
+
+func (m *member) openRare() *rareFields {
+	if m.rare == nil {
+		m.rare = new(rareFields)
+	}
+	return m.rare
+}
+
 func (m *member) unreportedWrites() []uint64 {
-	if m.unreported == nil {
+	if m.rare == nil {
 		return nil
 	}
-	return *m.unreported
+	return m.rare.unreported
+}
+
+func (m *member) unsaved() string {
+	if m.rare == nil {
+		return ""
+	}
+	return m.rare.unsaved
 }
 
 // appliedTo reacts to progress of the apply worker.

@@ -181,7 +181,7 @@ func (m *member) publish() {
 	} else if id != 0 {
 		info.Leader = m.routes.NodeOf(m.core, id)
 	}
-	info.Unsaved = m.unsaved
+	info.Unsaved = m.unsaved()
 	if m.checksums.audit != nil {
 		info.Divided = m.checksums.audit.divided
 	}
