@@ -89,7 +89,7 @@ func (a *Attempt) check() error {
 			return &Conflict{changed.Name}
 		}
 		if i := slices.Index(present, changed); i > 0 {
-			present[0], present[i] = changed, present[0]
+			present = slices.Insert(slices.Delete(present, i, i+1), 0, changed)
 		}
 	}
 }

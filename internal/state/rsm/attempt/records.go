@@ -29,8 +29,10 @@ const (
 	maxRecords = 1024
 	maxBytes   = 32 << 20
 	// keepTime is how long a record lasts after a call, and checkTime how long at least after a check or a commit.
-	keepTime  = 10 * time.Second
+	keepTime  = time.Minute
 	checkTime = 100 * time.Millisecond
+	// redoTime is how long after a call its recorded answers and changes can still be committed.
+	redoTime = 10 * time.Second
 	// maxComparisons limits the work for one entry. If its changes and the records need more, the remaining records are dropped.
 	maxComparisons = 1 << 20
 )
@@ -130,6 +132,14 @@ func (rs *Records) current(d *trial.Draft, ticket uint64) *record {
 		return r
 	}
 	return nil
+}
+
+// ifRecent returns a record, which may be nil, unless it is older than redoTime. Only a check can still use it then.
+func (r *record) ifRecent(d *trial.Draft) *record {
+	if r == nil || d.Now-r.time >= int64(redoTime) {
+		return nil
+	}
+	return r
 }
 
 // isOvertaken reports whether the object's time and index have moved on since the recorded commands, which may have stored them.

@@ -127,7 +127,7 @@ func (rs *Records) repeat(d *trial.Draft, steps typedef.Steps, hold string) (res
 		return results, 0, nil
 	}
 	d.RollBack(before)
-	r, sibling := rs.valid(d, ticket, steps), d.Refused(before, globalindex.ErrSibling)
+	r, sibling := rs.valid(d, ticket, steps).ifRecent(d), d.Refused(before, globalindex.ErrSibling)
 	switch {
 	case sibling != nil: // no trial can see that, unless its caller tracks the keys
 		return nil, at, sibling
@@ -161,6 +161,7 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 		r.expires = d.Now + min(max(4*(d.Now-r.time), int64(checkTime)), int64(keepTime))
 		return typedef.TrialAnswer{Ticket: r.ticket}, nil
 	}
+	r = r.ifRecent(d)
 	parent := r
 	rs.remove(t.Ticket)
 	d.TrackKeys(t.Tracked())
@@ -203,6 +204,9 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 		r.index, r.lock = d.Meta.Index, string(holdIn(d.State.Ledger))
 	}
 	r.finish(d, before)
+	if r.rowsOnly || r.index != 0 { // these are large or seldom checked, and must not pile up
+		r.expires = d.Now + int64(redoTime)
+	}
 	rs.add(d, r)
 	a.Ticket = r.ticket
 	return a, cause
