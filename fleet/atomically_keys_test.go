@@ -75,6 +75,20 @@ func TestATransactionMovesAndSwapsKeys(t *testing.T) {
 	})
 }
 
+func TestListedStepsUseKeysInTheOrderOfTheList(t *testing.T) {
+	onBothFleets(t, func(r clubRig) {
+		for id, order := range []string{"abc", "acb", "bac", "bca", "cab", "cba"} {
+			from, to, third, m := order[:1], order[1:2], order[2:], clubMember{ID: id, Email: order}
+			if err := group.Transact(r.ctx, r.via, r.put.On(from, m), r.put.On(to, m), r.leave.On(from, id)); !r.byEmail.Taken(err) {
+				r.Fatalf("%s: a key that is taken for a while: %v", order, err)
+			}
+			r.joins(from, m, nil)
+			r.must(group.Transact(r.ctx, r.via, r.leave.On(from, id), r.put.On(to, m), r.leave.On(third, -1)))
+			r.owns(order, to)
+		}
+	})
+}
+
 func TestAKeyStoresTheDuplicateOfListedSteps(t *testing.T) {
 	onBothFleets(t, func(r clubRig) {
 		r.must(r.adds("a", 1, "ann"))

@@ -79,6 +79,14 @@ func (all Steps) Of(group string) (own Steps, positions []int) {
 	return own, positions
 }
 
+// For is Of for a prepare that has no other steps. names are those of all groups, see Step.Groups.
+func (all Steps) For(group string, names []string) (own Steps, positions []int) {
+	if own, positions = all.Of(group); own[0].Role == Listed {
+		own[0].Groups = names
+	}
+	return own, positions
+}
+
 // Check returns an error if there are no steps, or too many.
 func (all Steps) Check() error {
 	limit := MaxSteps

@@ -148,10 +148,7 @@ func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l 
 	c := coordination{poster: p, each: each, name: coordinator, lock: l, steps: all}
 	names := all.Groups()
 	for _, name := range names[1:] {
-		steps, positions := all.Of(name)
-		if steps[0].Role == typedef.Listed {
-			steps[0].Groups = names
-		}
+		steps, positions := all.For(name, names)
 		c.parts = append(c.parts, &part{name: name, steps: steps, positions: positions})
 	}
 	var facts part

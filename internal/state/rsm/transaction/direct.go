@@ -66,7 +66,7 @@ func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
 	if err := c.Refusal(); err != nil {
 		return protocol.Answer{}, err
 	}
-	if c.stage.Draft.Leader.Verdicts != nil { // only a refused key needs them
+	if c.groups = own[0].Groups; len(own) < len(all) && c.stage.Draft.Leader.Verdicts != nil { // only a refused key needs them
 		c.groups = all.Groups()
 	}
 	outcome := c.hold(&l, own)

@@ -57,7 +57,7 @@ func (d *Direct) Prepare(name string, waits, holdsOthers bool) protocol.Request 
 	if d.keepsKey(name) {
 		prepare.Reply = string(binary.BigEndian.AppendUint64(append(r.ID[:], binfmt.ByteOf(r.Brief)), r.Previous))
 	} else if len(d.Names) > 2 {
-		own, _ := d.Steps.Of(name)
+		own, _ := d.Steps.For(name, d.Names)
 		prepare.Body = typedef.StepsFormat.Append(nil, own)
 	}
 	return prepare

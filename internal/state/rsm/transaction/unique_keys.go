@@ -47,13 +47,13 @@ func (c *call) weighRefusals(steps typedef.Steps, o typedef.Outcome, since trial
 	d := c.stage.Draft
 	met, listed := d.Refusals(since), steps[0].Role == typedef.Listed
 	switch waits := d.Refused(since, globalindex.ErrContended) != nil; {
-	case len(met) == 0, listed && len(c.groups) == 1: // like a command, it has locked nothing else
+	case !d.HasClaimed(since), listed && len(c.groups) == 1: // like a command, it has locked nothing else
 		return o
 	case waits && (listed || steps[0].Tracked):
 		o = Contended(o.Step)
 	case waits:
 		o = Conflict(o.Step)
-	case listed && feature.TrackedKeys.In(c.Rules) && slices.ContainsFunc(met, c.outreaches):
+	case listed && feature.TrackedKeys.In(c.Rules) && (slices.ContainsFunc(met, c.outreaches) || !o.Failed && !d.KeepsClaimed(since)):
 		o = typedef.Outcome{Failed: true, Step: o.Step, Failure: needsFunction}
 	default:
 		return o

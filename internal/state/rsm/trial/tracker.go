@@ -84,7 +84,7 @@ func (t *Trial) ClaimKept(since Mark, moves []globalindex.Key) error {
 	t.ForgetClaims(since)
 	moves = slices.SortedFunc(slices.Values(moves), compareKeys)
 	for _, c := range taken {
-		if t.ended || !c.Unrecorded && !t.HasKey(t, c.Key) {
+		if !t.keeps(c) {
 			continue
 		}
 		_, c.Moves = slices.BinarySearchFunc(moves, c.Key, compareKeys)
@@ -93,4 +93,13 @@ func (t *Trial) ClaimKept(since Mark, moves []globalindex.Key) error {
 		}
 	}
 	return nil
+}
+
+func (t *Trial) keeps(c globalindex.Claim) bool {
+	return !t.ended && (c.Unrecorded || t.HasKey(t, c.Key))
+}
+
+// KeepsClaimed reports whether the object still has all keys that it has claimed since a mark. Its lock would not protect the others.
+func (t *Trial) KeepsClaimed(since Mark) bool {
+	return !slices.ContainsFunc(t.claims[since.claims:], func(c globalindex.Claim) bool { return !t.keeps(c) })
 }

@@ -232,7 +232,8 @@ func (g *generator) moves() {
 	g.prepare(insert(a, 1))
 	g.prepare(insert(b, 2))
 	g.keys = 2
-	g.addCaller(pick(g.Rand, listedSwap(a, 1, b, 2), listed(remove(a, 1), insert(c, 1))), g.anyMove())
+	move, withThird := listed(remove(a, 1), insert(c, 1)), listed(remove(a, 1), insert(c, 1), add(b, 1))
+	g.addCaller(pick(g.Rand, listedSwap(a, 1, b, 2), move, withThird), g.anyMove())
 	g.addCallers(g.IntN(3), 3, g.anyMove)
 	g.addCallers(2, 10, func() call {
 		k := g.anyKey()

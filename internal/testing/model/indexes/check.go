@@ -19,7 +19,6 @@ type event = serial.Event[world]
 var (
 	afterFault      = driver.Allowance{Reason: "a call fails soon after a fault or an operator's action", Burst: 100, PerMille: 60}
 	duringDeploy    = driver.Allowance{Reason: "a call fails while builds differ, or before their indexes are ready", Burst: 450, PerMille: 400}
-	contention      = driver.Allowance{Reason: "a call fails in a healthy fleet, where calls compete for keys", Burst: 15, PerMille: 10}
 	ownDuplicate    = driver.Allowance{Reason: "a call gets ErrDuplicate, and has put one key twice itself", Burst: 90, PerMille: 80}
 	timerPutOff     = driver.Allowance{Reason: "a timer is overtaken after a full disk or a build without its index has put it off", Burst: 20, PerMille: 3}
 	rowMoved        = driver.Allowance{Reason: "a page lacks a row that has changed its key meanwhile, or is read beside a rewind, a restore or a removal", Burst: 270, PerMille: 180}
@@ -46,7 +45,7 @@ func (r *runner) tally(began int64, kind string, err error) {
 	case began < r.shaken+int64(calmAfter):
 		r.Allow(afterFault)
 	default:
-		r.Allow(contention)
+		r.fail("a call fails in a healthy fleet", "%s: %v", kind, err)
 	}
 }
 
