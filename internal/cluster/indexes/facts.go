@@ -83,7 +83,7 @@ func (s *Service) confirmRelied(ctx context.Context, c *globalindex.Claims, verd
 		}
 	}
 	changed, rivals, err := v.confirm(ctx)
-	if err != nil {
+	if err != nil || changed != "" && verdicts.Exhausted {
 		for _, claim := range c.Relied {
 			verdicts.Refuse(claim.Key, globalindex.Unavailable(claim.Index, noAnswer))
 		}

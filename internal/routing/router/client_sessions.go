@@ -71,7 +71,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 	c := commandCall{
 		router: r, name: q.Name, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec, began: began},
 		group: g, prepared: true, repeated: true, borrowed: true, proposed: q.Proposed, created: q.Session.Created && q.Options.OnDemand != nil,
-		creates: q.Options.OnDemand,
+		creates: q.Options.OnDemand, firstSend: !q.Proposed,
 	}
 	c.command.Body, c.command.ID, c.command.Slots = q.Body, id, int(q.Slots)
 	if session.IsImplicit(id) && r.sendsOwners() {

@@ -63,6 +63,7 @@ type commandCall struct {
 	created     bool                 // there was no group, and this call had one created
 	unreadable  bool                 // the leader has refused the last attempt, since its build cannot read it
 	dormant     bool                 // the group lingers, and this call cannot create the next one
+	firstSend   bool                 // a client has given the ID, and no earlier call with it was proposed
 	withdrawn   error                // what the call returns if no copy of its command was applied, see withdraw
 	plain       bool                 // it is a request only because of its token
 	creates     *calloption.OnDemand // of a client's command, whose options create nothing

@@ -98,7 +98,7 @@ func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeNa
 // waited long for a lock is unanswered, and could still be applied if the group were woken. So the call uses up its ID with a request
 // that does nothing: it asks for the outcome of a transaction that never was.
 func (c *commandCall) withdraw(ended error) error {
-	if !c.proposed || c.repeated || c.withdrawn != nil {
+	if !c.proposed || c.repeated && !c.firstSend || c.withdrawn != nil {
 		return ended
 	}
 	nothing := protocol.Request{Kind: protocol.RequestCollect}
