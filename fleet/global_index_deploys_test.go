@@ -436,6 +436,32 @@ func TestAMigratedRowReleasesTheKeyThatItHadBefore(t *testing.T) {
 	})
 }
 
+func TestARowFromBeforeItsIndexStaysWritableDuringAMigration(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		lower := func(c contact) (contact, error) { return contact{strings.ToLower(c.Mail), c.Bio}, nil }
+		first := newMailbook[contact]()
+		second, x := indexedMailbook()
+		third, y := indexedMailbook()
+		x.Unique()
+		y.Unique()
+		group.MigrateRows(second.table, 1, lower)
+		group.MigrateRows(third.table, 1, lower)
+		group.MigrateRows(third.table, 2, func(c contact) (contact, error) { return c, nil })
+		f := startQuietly(t, 3, first)
+		first.stores(t, f.Node(0), "a", contact{"Bob", ""})
+		for i := range 3 {
+			f.Deploy(i, second)
+		}
+		time.Sleep(2 * time.Second)
+		noErrors(t, x.CatchUp(patiently(t), f.Node(0)))
+		f.Deploy(0, third)
+		f.Deploy(1, third)
+		time.Sleep(2 * time.Second)
+		noErrors(t, f.Node(0).TransferLeader(t.Context(), "a", f.Node(0).Name()))
+		third.stores(t, f.Node(0), "a", contact{"bob", "sings"})
+	})
+}
+
 func TestAReaderCatchesUpWithALeaderThatLacksTheIndex(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		b, x := indexedMailbook()

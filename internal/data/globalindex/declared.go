@@ -62,8 +62,9 @@ type Declared struct {
 	Spec
 	// KeysOf returns the keys of an encoded row or state. It does not panic.
 	KeysOf func(row []byte) (tables.KeySet, error)
-	// StoredKeysOf is KeysOf without migrations. It returns false if the fields of the row do not fit this build.
-	StoredKeysOf func(row []byte) (tables.KeySet, bool)
+	// StoredKeysOf is KeysOf without migrations. It returns false if the fields of the row do not fit this build, or if
+	// the index with that form has migrated the row too.
+	StoredKeysOf func(row []byte, form string) (tables.KeySet, bool)
 	// KeyFromJSON is for operators.
 	KeyFromJSON func(text []byte) ([]byte, error)
 

@@ -41,10 +41,10 @@ func (s *Source[R]) SetForms(d *Declared, version, since int, keysOf func(R) tab
 	since = cmp.Or(since, s.Version)
 	d.Version, d.Rows = version, RowForm{Version: s.Version, Former: s.former(s.Version)}
 	d.BuiltAt = make(map[string]int)
-	d.StoredKeysOf = func(stored []byte) (keys tables.KeySet, ok bool) {
+	d.StoredKeysOf = func(stored []byte, form string) (keys tables.KeySet, ok bool) {
 		defer func() { _ = recover() }() // the key function may rely on the migration
 		row, version, _, err := s.DecodeWith(s.Codecs[s.Version], stored)
-		if err != nil || version < d.Rows.ReadBy || version > s.Version {
+		if err != nil || version < max(d.Rows.ReadBy, d.BuiltAt[form]) || version > s.Version {
 			return nil, false
 		}
 		return keysOf(row), true

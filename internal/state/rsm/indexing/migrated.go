@@ -24,7 +24,7 @@ func (s *Stage) indexedKeys(x *globalindex.Kept, d *globalindex.Declared, c *tab
 	if len(c.Old) == 0 {
 		return nil
 	}
-	if keys, ok := d.StoredKeysOf(c.Old); ok {
+	if keys, ok := d.StoredKeysOf(c.Old, x.Form); ok {
 		return keys
 	}
 	if !x.Unique { // all new keys are then added, and reads remove the other entries
