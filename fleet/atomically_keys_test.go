@@ -133,6 +133,23 @@ func TestAFunctionRunsAgainIfAKeyHasChanged(t *testing.T) {
 	})
 }
 
+func TestADuplicateStaysTrueWhileItsKeyMoves(t *testing.T) {
+	onBothFleets(t, func(r clubRig) {
+		r.must(r.adds("owner0", 1, "ann"))
+		runs := 0
+		err := r.atomically(func(tx clubRig) error {
+			err := tx.adds("taker", 1, "ann")
+			if runs++; runs <= 2 {
+				r.must(group.Transact(r.ctx, r.via, r.leave.On(fmt.Sprint("owner", runs-1), 1), r.put.On(fmt.Sprint("owner", runs), clubMember{ID: 1, Email: "ann"})))
+			}
+			return err
+		})
+		if !r.byEmail.Taken(err) || runs != 2 {
+			r.Fatalf("after %d runs: %v", runs, err)
+		}
+	})
+}
+
 func TestANewObjectRefusesItsOwnDuplicates(t *testing.T) {
 	onBothFleets(t, func(r clubRig) {
 		r.must(r.atomically(func(tx clubRig) error {

@@ -43,7 +43,7 @@ import (
 // The error is that of fn, unchanged, so [OutcomeOf] knows nothing about it. Otherwise it is a [StepError] if a command is refused at the commit, or a [CallError]. If the outcome is [Unknown], the transaction is
 // applied whole or not at all; see [AtomicallyWithKey]. The limits are those of [Transact]: 1,024 calls on 64 objects, which together count as one
 // command for [Config.MaxCommandBytes], and 1 MiB for the results of the commands. Objects of [OnDemand] types are created only for a command or
-// a key, but they may stay if the transaction does not commit.
+// a key, but they may stay if the transaction does not commit. One that other calls keep creating and ending may also exist while fn holds it.
 //
 // tx is safe for concurrent use, and makes its calls one at a time. Queries ignore [Stale], [Local] and [AnyMember], and those with [AsOf] are no part
 // of the transaction. The error is [ErrInvalidArgument] for a watch, a state machine, [Transact], [WithKey] or [WithCommandID], for a call after fn has

@@ -21,7 +21,7 @@ func survey(groups []*Group, r *globalindex.Read) *globalindex.Survey {
 				}
 			}
 			slices.Sort(owners)
-			if s.Owners = append(s.Owners, owners); !slices.Equal(owners, fact.Owners) {
+			if s.Owners = append(s.Owners, owners); !r.Facts.Alike(owners, fact.Owners) {
 				s.Changed = globalindex.Reserved
 			}
 		}

@@ -156,7 +156,7 @@ func (v *survey) isTrue(k *surveyedKey) bool {
 			return false
 		}
 	}
-	return slices.Equal(k.names(v.prefix), k.Owners)
+	return v.facts.Alike(k.names(v.prefix), k.Owners)
 }
 
 // isCertain reports whether one probe is enough for a key: it is taken, and is either the only fact or locked by the transaction.

@@ -99,7 +99,7 @@ func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.U
 	for _, shape := range s.UniqueShapes()[typeName] {
 		i := slices.IndexFunc(keys, func(k *rsm.UniqueKeys) bool { return k.Computes(shape) })
 		if i < 0 {
-			err = fmt.Errorf("the build of this node lacks the unique global index %q, or computes other keys: finish the deploy: %w: %w", shape.Name, group.ErrStateMismatch, catalog.ErrRefused)
+			err = fmt.Errorf("the build of this node lacks the unique global index %q, or computes other keys: finish the deploy, and try again: %w: %w", shape.Name, group.ErrStateMismatch, catalog.ErrRefused)
 			continue
 		}
 		unfit, shifts := keys[i].Unreadable, globalindex.Shifts{Type: typeName, Shape: shape}

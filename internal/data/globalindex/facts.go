@@ -1,6 +1,10 @@
 package globalindex
 
-import "github.com/raftfleet/raftfleet/internal/data/typedef"
+import (
+	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+)
 
 // A KeyUse says what one call of a transaction function has done with a unique key.
 type KeyUse struct {
@@ -24,6 +28,8 @@ var UsesFormat = typedef.NewFormat[[]IndexUses]()
 type Facts struct {
 	Indexes []IndexFacts `msgpack:"i,omitempty"`
 	Absent  []string     `msgpack:"a,omitempty"` // names that have no object
+	// Called has the transaction's objects. Of any other owner of a key, it has observed only that there is one.
+	Called []string `msgpack:"c,omitempty"`
 	// Waits says that the reader has locked nothing, and so may wait for other transactions.
 	Waits bool `msgpack:"w,omitempty"`
 	// Transaction is set by a coordinator, whose own locks are not in the way.
@@ -61,6 +67,13 @@ func (f *Facts) Add(typeName string, shape Shape, fact KeyFact) {
 	f.Indexes = append(f.Indexes, IndexFacts{Type: typeName, Shape: shape, Keys: []KeyFact{fact}})
 }
 
+// Alike reports whether two lists of a key's owners look the same to the transaction.
+func (f *Facts) Alike(owners, others []string) bool {
+	isStranger := func(name string) bool { return name != Hidden && !slices.Contains(f.Called, name) }
+	known := func(names []string) []string { return slices.DeleteFunc(slices.Clone(names), isStranger) }
+	return slices.ContainsFunc(owners, isStranger) == slices.ContainsFunc(others, isStranger) && slices.Equal(known(owners), known(others))
+}
+
 // Count returns the number of facts.
 func (f *Facts) Count() int {
 	n := len(f.Absent)
@@ -89,7 +102,7 @@ func (f *Facts) fit() bool {
 			return false
 		}
 	}
-	return len(f.Absent) <= typedef.MaxGroups && len(f.Indexes) <= maxFactIndexes
+	return max(len(f.Absent), len(f.Called)) <= typedef.MaxGroups && len(f.Indexes) <= maxFactIndexes
 }
 
 // A Survey answers the verbs Owners and Confirm.

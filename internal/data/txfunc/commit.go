@@ -37,7 +37,7 @@ func (a *Attempt) commit(value []byte) error {
 		}
 	}
 	reads := a.misses
-	if facts := a.keys.facts(a.keys.needsFact); facts.Count() > 0 {
+	if facts := a.keyFacts(a.keys.needsFact); facts.Count() > 0 {
 		reads = []globalindex.Read{*new(facts).Read(globalindex.Confirm)}
 	}
 	if len(reads) > 0 {
@@ -55,6 +55,15 @@ func (a *Attempt) commit(value []byte) error {
 		return gone.Err
 	}
 	return err
+}
+
+// keyFacts returns the facts about some keys.
+func (a *Attempt) keyFacts(wanted func(*uniqueKey) bool) globalindex.Facts {
+	facts := a.keys.facts(wanted)
+	if facts.Count() > 0 {
+		facts.Called = slices.Sorted(maps.Keys(a.objects))
+	}
+	return facts
 }
 
 // maxPasses is how often check goes over all objects before it counts as a conflict that they keep changing.
@@ -96,7 +105,7 @@ func (a *Attempt) check() error {
 
 // checkFacts confirms the keys and the absent objects, and reports whether there are any.
 func (a *Attempt) checkFacts(absent []*object) (some bool, err error) {
-	facts := a.keys.facts(func(k *uniqueKey) bool { return k.observed })
+	facts := a.keyFacts(func(k *uniqueKey) bool { return k.observed })
 	for _, o := range absent {
 		facts.Absent = append(facts.Absent, o.Name)
 	}

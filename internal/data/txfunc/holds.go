@@ -45,7 +45,7 @@ func (a *Attempt) holdPlanned() {
 	for range holdRounds {
 		for _, name := range slices.Sorted(maps.Keys(plan)) {
 			role := typedef.Hold
-			if plan[name].writes {
+			if plan[name].writes || a.function.absences[name] == comesAndGoes {
 				role = typedef.HoldNew
 			}
 			a.hold(a.ctx, plan[name].Object, role)
@@ -136,6 +136,10 @@ func (a *Attempt) holdLate(ctx context.Context, o Object) bool {
 func (a *Attempt) hold(ctx context.Context, o Object, role typedef.Role) bool {
 	if a.holds == nil {
 		a.holds = make(map[string]hold)
+	}
+	if a.function.absences[o.Name] == quiet && !role.CreatesObject() {
+		a.holds[o.Name] = hold{absent: true}
+		return true
 	}
 	for ctx.Err() == nil {
 		id, old := a.function.nextHoldID(), a.holds[o.Name].id

@@ -134,3 +134,18 @@ func (v *keyView) movesTo(name string) (moves []globalindex.Key) {
 	}
 	return moves
 }
+
+// observedOwners returns the first objects whose keys the attempt has found taken.
+func (v *keyView) observedOwners(limit int) (owners []Object) {
+	for _, x := range v.indexes {
+		for _, k := range x.keys {
+			for _, name := range k.owners {
+				o := Object{Name: name, Type: x.typeName}
+				if k.observed && name != globalindex.Hidden && len(owners) < limit && !slices.Contains(owners, o) {
+					owners = append(owners, o)
+				}
+			}
+		}
+	}
+	return owners
+}

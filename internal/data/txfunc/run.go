@@ -78,7 +78,8 @@ type Function struct {
 	exhausted int              // those of them that had used all its time
 	plan      map[string]claim // what the next attempt holds
 	contended map[string]claim // the objects that have had conflicts
-	rehearsed bool             // see typedef.TrialAnswer.Twice
+	absences  map[string]absence
+	rehearsed bool // see typedef.TrialAnswer.Twice
 }
 
 // A claim is an object that an attempt has called.
@@ -86,6 +87,14 @@ type claim struct {
 	Object
 	writes bool
 }
+
+// An absence says how to hold an object that a function has found absent, and only reads.
+type absence uint8
+
+const (
+	quiet        absence = iota + 1 // it has caused no conflict, so a request for a hold would only take time
+	comesAndGoes                    // it has appeared while the function held its objects, so the hold creates it for a while
+)
 
 // GaveUp is the error of a function that could not go on, and has applied nothing.
 type GaveUp struct {
@@ -186,16 +195,38 @@ func (f *Function) learn(a *Attempt, cause string) {
 		f.patience = 0 // only an object with replicas can keep a record, and a hold gives it those
 	}
 	if len(f.contended) >= typedef.MaxGroups || f.contended == nil {
-		f.contended = make(map[string]claim)
+		f.contended, f.absences = make(map[string]claim), make(map[string]absence)
 	}
 	if o != nil {
 		f.contended[cause] = o.claim
 	}
+	if cause == globalindex.Reserved && a.holding { // a key cannot be held, but its owner can
+		for _, owner := range a.keys.observedOwners(maxHeldOwners) {
+			f.contended[owner.Name] = claim{Object: owner}
+		}
+	}
+	f.learnAbsences(a, cause)
 	f.plan = maps.Clone(f.contended)
 	if f.Key != nil {
 		f.plan[f.Key.Name] = claim{Object: f.Key.Object}
 	}
 	for name, o := range a.objects {
 		f.plan[name] = o.claim
+	}
+}
+
+// maxHeldOwners limits how many objects one conflict over keys adds to the plan.
+const maxHeldOwners = 4
+
+func (f *Function) learnAbsences(a *Attempt, cause string) {
+	for name, o := range a.objects {
+		switch _, contended := f.contended[name]; {
+		case f.absences[name] == comesAndGoes, name == cause && a.holds[name].absent:
+			f.absences[name] = comesAndGoes
+		case o.absent && !o.writes && !contended:
+			f.absences[name] = quiet
+		default:
+			delete(f.absences, name)
+		}
 	}
 }

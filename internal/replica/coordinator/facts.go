@@ -67,7 +67,8 @@ func (c *coordination) readsFor(steps typedef.Steps) (reads []globalindex.Read, 
 	}
 	confirm := facts.Read(globalindex.Confirm)
 	if len(reads) == 1 && reads[0].Facts != nil {
-		facts.Indexes, confirm.Prefix, reads = reads[0].Facts.Indexes, reads[0].Prefix, nil
+		facts.Indexes, facts.Called = reads[0].Facts.Indexes, reads[0].Facts.Called
+		confirm.Prefix, reads = reads[0].Prefix, nil
 	}
 	return append([]globalindex.Read{*confirm}, reads...), markMoves(facts, c.steps)
 }

@@ -45,3 +45,16 @@ func reachCounts(t *testing.T, m driver.Runner, missing ...string) {
 		missing = slices.DeleteFunc(missing, func(what string) bool { return f.Counts[what] > 0 })
 	}
 }
+
+func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	for seed, theme := range map[uint64]string{
+		1:   "lookups", // the records of a long function expire between the passes of its check
+		529: "",        // a function starves on absent objects that come and go
+	} {
+		if f := functions.NewProgress(sim.Functions(nil), theme).Try(seed); !f.Passing() {
+			t.Error(f)
+		}
+	}
+}

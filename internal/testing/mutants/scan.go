@@ -13,7 +13,7 @@ var scanMutants = []Mutant{
 	},
 	{
 		Name: "scan-follows-later-changes", Hazard: 330, File: "internal/replica/engine/applier/moment.go", Level: ByTest,
-		Old: "&Moment{pinned: s.Object.PinnedRows()}", New: "&Moment{pinned: cmp.Or(s.Object.Store(), new(rows.Memory))}",
+		Old: "&Moment{pinned: s.Object.PinnedRows(),", New: "&Moment{pinned: cmp.Or(s.Object.Store(), new(rows.Memory)),",
 		Why: "the model's reader is never slow, so no command comes between two pages", CaughtBy: "./fleet -run ^TestHazard330_OneMomentAcrossFlushes$",
 	},
 	{
