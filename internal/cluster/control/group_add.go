@@ -112,9 +112,7 @@ func (ctl *Groups) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group,
 	if err != nil {
 		return nil, err
 	}
-	// A read index makes the catalog's leader tell its followers at once what is committed. Otherwise the nodes would start the
-	// members only after the next heartbeat.
-	ctl.Router.CatchUpBriefly(ctx)
+	ctl.announceCommit(ctx)
 	ctl.Events.Add(view.Event{Kind: "group_added", Group: r.Name, Detail: fmt.Sprintf("type %s, %d replicas, group id %s", r.Type, r.Replicas, g.ID)})
 	return g, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
@@ -196,7 +197,7 @@ func (ctl *Groups) beginGroups(ctx context.Context, r *BeginRequest) (reply Begi
 		result, err := ctl.Router.ProposeTo(ctx, c.ID(), begin)
 		if err == nil {
 			reply.Begun, err = begin.Result(result)
-			ctl.Router.CatchUpBriefly(ctx) // so that the other nodes hear of it at once, see addGroup
+			ctl.announceCommit(ctx)
 			if r.Create != nil {
 				reply.Created = ctl.tellCreated(c, reply.Begun)
 			}
@@ -215,6 +216,15 @@ func (ctl *Groups) beginGroups(ctx context.Context, r *BeginRequest) (reply Begi
 			return reply, err
 		}
 	}
+}
+
+// announceCommit makes the catalog's leader tell all nodes at once what is committed, and catches up. Otherwise some nodes would start
+// the members of new groups only after the next heartbeat. A read on the leader's own node is not enough, since it asks only a majority.
+func (ctl *Groups) announceCommit(ctx context.Context) {
+	tellAll := func() { ctl.Calls.GrantToFollower(ctl.Catalog.Group(), func(engine.ReadGrant, error) {}) }
+	tellAll() // on any other node, the catch-up does this
+	ctl.Router.CatchUpBriefly(ctx)
+	tellAll() // a follower hears of a commit only once it has acknowledged the entry
 }
 
 // awaitMembers waits briefly until this node has started its members of new groups. The other nodes take about as long, so most first
