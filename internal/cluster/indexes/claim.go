@@ -37,8 +37,9 @@ func (s *Service) Confirm(c *globalindex.Claims, v *globalindex.Verdicts, done f
 
 func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globalindex.Verdicts) {
 	v.Exhausted = v.Rounds >= maxRounds
+	var rounds []round
 	for waits := 0; ; waits++ {
-		rounds := s.runRounds(ctx, c, v.Rounds == 1)
+		rounds = s.runRounds(ctx, c, v.Rounds == 1, rounds)
 		var rivals []rival
 		granted := 0
 		foundTaken := slices.ContainsFunc(rounds, func(r round) bool { return len(r.owners) > 0 })
@@ -47,6 +48,9 @@ func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globali
 			r.dropNeedlessRivals(foundTaken)
 			r.report(v)
 			rivals, granted = append(rivals, r.rivals...), granted+len(r.claims)-len(r.refused)
+		}
+		if !v.Again && len(rivals) == 0 && slices.ContainsFunc(rounds, func(r round) bool { return len(r.deferred) > 0 }) {
+			continue
 		}
 		if !v.Again && len(rivals) == 0 && len(c.Relied) > 0 {
 			rivals = s.confirmRelied(ctx, c, v)
@@ -77,8 +81,8 @@ func outranks(c *globalindex.Claims, granted int, rivals []rival) bool {
 	return (granted > 0 || len(c.Keys) <= 1) && !slices.ContainsFunc(rivals, yields)
 }
 
-// runRounds runs one round for each index.
-func (s *Service) runRounds(ctx context.Context, c *globalindex.Claims, first bool) []round {
+// runRounds runs one round for each index. last are the previous rounds for the same claims, or nil.
+func (s *Service) runRounds(ctx context.Context, c *globalindex.Claims, first bool, last []round) []round {
 	var byIndex [][]globalindex.Claim
 	for _, claim := range c.Keys {
 		if i := slices.IndexFunc(byIndex, func(some []globalindex.Claim) bool { return some[0].Index == claim.Index }); i >= 0 {
@@ -89,7 +93,10 @@ func (s *Service) runRounds(ctx context.Context, c *globalindex.Claims, first bo
 	}
 	rounds := make([]round, len(byIndex))
 	_ = s.Exec.Each(len(rounds), parallelCalls, func(i int) error {
-		rounds[i] = round{Service: s, of: c, claims: byIndex[i], first: first}
+		rounds[i] = round{Service: s, of: c, claims: byIndex[i], first: first, defers: last == nil && len(c.Keys) > 1}
+		if last != nil {
+			rounds[i].proofs = last[i].deferred
+		}
 		rounds[i].run(ctx)
 		return nil
 	})
@@ -102,6 +109,10 @@ type round struct {
 	of     *globalindex.Claims
 	claims []globalindex.Claim
 	first  bool
+	// defers says that the round does not replace abandoned entries yet. The claimant may have to step aside for another key, and
+	// would then only have taken these from the winner. The next round gets their proofs.
+	defers           bool
+	proofs, deferred map[string][]globalindex.Entry // by key
 
 	index   *globalindex.Index // nil if the fleet does not have it
 	refused map[string]error   // by key
@@ -117,13 +128,16 @@ type judgment struct {
 	proof   *globalindex.Entry
 }
 
-// note records a judgment that has a verdict. That a key is taken counts most, and that it is contended least.
+// note records a judgment that keeps a key from being granted. That a key is taken counts most, and that it is contended least.
 func (r *round) note(j judgment) {
 	if r.refused == nil {
 		r.refused, r.owners = make(map[string]error), make(map[string]string)
+		r.deferred = make(map[string][]globalindex.Entry)
 	}
 	key := string(j.entry.Place.Key)
 	switch old := r.refused[key]; {
+	case j.verdict == nil:
+		r.refused[key], r.deferred[key] = cmp.Or(old, globalindex.ErrContended), append(r.deferred[key], *j.proof)
 	case j.verdict == globalindex.ErrContended:
 		r.refused[key], r.rivals = cmp.Or(old, j.verdict), append(r.rivals, j.rival)
 	case old != nil && !globalindex.IsUnavailable(old):
@@ -269,6 +283,9 @@ func (r *round) awaitRecord(ctx context.Context) error {
 // claimAt claims entries in one shard, and returns the judgments on those that are refused.
 func (r *round) claimAt(ctx context.Context, t target, p parcel[globalindex.Entry], moves bool) (refused []judgment) {
 	var proofs []globalindex.Entry
+	for i := 0; len(r.proofs) > 0 && i < len(p.items); i++ {
+		proofs = append(proofs, r.proofs[string(p.items[i].Place.Key)]...)
+	}
 	for entries := p.items; len(entries) > 0; {
 		changes := shard.Changes{Remove: proofs, Claim: entries}
 		if moves {
@@ -286,7 +303,7 @@ func (r *round) claimAt(ctx context.Context, t target, p parcel[globalindex.Entr
 		retried := make(map[string]bool)
 		proofs = nil
 		for _, j := range r.judgeAll(ctx, others) {
-			if j.verdict != nil {
+			if j.verdict != nil || r.defers && !r.of.Trial {
 				refused = append(refused, j)
 			} else if !r.of.Trial {
 				proofs, retried[string(j.entry.Place.Key)] = append(proofs, *j.proof), true

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
@@ -19,7 +18,7 @@ import (
 // writer's object. It only looks at its rivals, and steps aside if one of them has not decided yet. DESIGN.md has the rules.
 
 // rivalTime limits one wait for rivals. In a healthy fleet they end within a few round trips.
-const rivalTime = time.Second
+const rivalTime = claimTime
 
 // A rival is the entry of another object, which is about to take or free the key.
 type rival struct {

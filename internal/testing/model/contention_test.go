@@ -52,6 +52,8 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 	for seed, theme := range map[uint64]string{
 		1:   "lookups", // the records of a long function expire between the passes of its check
 		529: "",        // a function starves on absent objects that come and go
+		620: "relays",  // a node hears of a new object only with the next heartbeat
+		779: "",        // commands that must step aside keep taking keys from the winner
 	} {
 		if f := functions.NewProgress(sim.Functions(nil), theme).Try(seed); !f.Passing() {
 			t.Error(f)
