@@ -9,7 +9,7 @@ import (
 
 func TestAKeyThatATransactionTakesTwiceIsADuplicateOnlyForIt(t *testing.T) {
 	var v Verdicts
-	key, own := Key{"email", "ann"}, [16]byte{1}
+	key, own := Key{Index: "email", Key: "ann"}, [16]byte{1}
 	v.Refuse(key, TakenTwice(key.Index, own))
 	for transaction, want := range map[[16]byte]error{own: tables.ErrDuplicate, {2}: ErrUnavailable, {}: ErrUnavailable} {
 		if err := v.Of(&Claim{Key: key, Transaction: transaction}); !errors.Is(err, want) {

@@ -1,10 +1,8 @@
 package replay
 
 import (
-	"bytes"
 	"maps"
 
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -16,9 +14,6 @@ import (
 // summarize shows what the engine reads after each entry. Summary.EndsAt depends on the order of a map until the state is restored.
 func (g *replicaSet) summarize() {
 	s, sum := g.leader, g.leader.Summary()
-	if transaction.Coordinates(&s.Ledger) && !bytes.Contains(s.Ledger.EncodedLock(), []byte(globalindex.Reserved)) {
-		sum.ReadsWait = false // release 6 wrongly let reads pass a coordinator with absent objects, and the digests are its own
-	}
 	g.logf("    time %d, version %d, sealed %d, holder %.4x, reads wait %t, errands %t %t, dormant %t, life %d, unreported %d", s.Time, s.Rules,
 		s.Sealed, sum.Holder, sum.ReadsWait, sum.Errands, sum.Urgent, sum.Dormant, sum.Life, s.Unreported())
 	g.logf("    frozen %t, reviving %t, inherited %t, can end %t, cut %d, bytes %d, due %d, upkeep %d, trim %d, pristine %t", sum.Frozen, s.Reviving(),
