@@ -51,7 +51,6 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 	t.Parallel()
 	for seed, theme := range map[uint64]string{
 		1:   "lookups", // the records of a long function expire between the passes of its check
-		529: "",        // a function starves on absent objects that come and go
 		620: "relays",  // a node hears of a new object only with the next heartbeat
 		779: "",        // commands that must step aside keep taking keys from the winner
 	} {

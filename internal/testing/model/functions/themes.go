@@ -184,6 +184,9 @@ func (g *generator) bans() {
 // relays keeps at least one of two flags raised at all times, so no function may find that all flags are absent.
 func (g *generator) relays() {
 	flags := g.flags()
+	if g.RoundTrip > 30*time.Millisecond {
+		flags = flags[:min(len(flags), 8)] // so that a function fits into the time for which it may hold objects
+	}
 	first, last := flags[0], flags[len(flags)-1]
 	g.prepare(last.raise)
 	var relay []call

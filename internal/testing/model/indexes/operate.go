@@ -79,6 +79,7 @@ func (r *runner) stopShard() {
 	for _, wait := range waits {
 		wait()
 	}
+	r.shake() // the shard is still down
 	r.startCallers(allObjects, false, time.Second)()
 	r.Wait(time.Duration(max(until-r.now(), 0)))
 	r.shake()
