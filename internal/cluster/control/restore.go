@@ -83,7 +83,7 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	var found view.Restored
 	if check.keys != nil && !o.All() && o.As == "" {
 		staged, err := backup.Stage(ctx, ctl.Exec, chain, o.Partial, o.Selection, check.look)
-		defer staged.Close()
+		defer staged.Close() //lint:ignore SA5001 Stage returns what must be closed also after an error
 		if err == nil {
 			found, err = check.duplicates(ctx)
 		}

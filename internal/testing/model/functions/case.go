@@ -46,9 +46,9 @@ type (
 )
 
 const (
-	firstManual object = 56
 	maxObjects         = 60
 	maxKeys            = 56
+	firstManual object = 56
 )
 
 func (o object) manual() bool { return o >= firstManual }
