@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -62,10 +63,22 @@ type Config struct {
 	//
 	// If Gossip has a fixed port, a fresh node first listens for 5 s, or 2 s with Local. If a fleet misses a node at
 	// this address, the fleet contacts it in this time, and the node joins that fleet. So a node that lost its data
-	// does not create a second fleet.
+	// does not create a second fleet. It listens 5 s longer if the list has host names. See also FleetName and JoinOnly.
 	//
 	// Once a node is in a fleet, it also finds the others by the addresses in its data folder.
 	Join []string
+	// FleetName is the name of the fleet that this node belongs to, such as "shop-prod": up to 64 ASCII letters, digits, dots, hyphens
+	// and underscores. Give all nodes of a fleet the same name, and each fleet its own. A fresh node with a name joins only a fleet
+	// with that name, and creates one only with nodes that have it too. Otherwise [Node.Activate] waits, and fails with [ErrNoFleet]
+	// and the reason when its context ends. Default: no name, and the node does not check the name of the fleet that it joins.
+	//
+	// To name an existing fleet, restart its nodes with the name, one at a time. Once all have it, they store it, and [Open] fails
+	// with any other name. A start without a name removes the stored one.
+	FleetName string
+	// JoinOnly keeps a fresh node from creating a fleet, alone or with others: [Node.Activate] waits until it finds one. Set it on all
+	// nodes once the fleet exists, so that new machines that cannot reach the fleet never start a second, empty one. It has no
+	// effect on a node that is already in a fleet.
+	JoinOnly bool
 
 	// Gossip is where gossip listens, host:port, UDP and TCP. Default 127.0.0.1:0.
 	// Beyond loopback it needs Keys, and Listen needs TLS, unless Insecure is set.
@@ -303,6 +316,9 @@ func (c Config) Validate() error {
 	if len(c.Name) > 64 {
 		return bad("Name", fmt.Sprintf("%d bytes long", len(c.Name)), "give at most 64")
 	}
+	if !validFleetName.MatchString(c.FleetName) {
+		return bad("FleetName", strconv.Quote(c.FleetName), "give at most 64 letters, digits, dots, hyphens and underscores")
+	}
 	if len(c.Restored) > 64 {
 		return bad("Restored", fmt.Sprintf("%d bytes long", len(c.Restored)), "give at most 64")
 	}
@@ -403,6 +419,8 @@ func (c Config) Validate() error {
 	}
 	return nil
 }
+
+var validFleetName = regexp.MustCompile(`^[A-Za-z0-9._-]{0,64}$`)
 
 func isPort(text string) bool {
 	_, err := strconv.ParseUint(text, 10, 16)

@@ -38,6 +38,8 @@ func (c *Config) validateDeprecated() error {
 	switch {
 	case c.Founders < 0 || c.Founders > 64:
 		return fmt.Errorf("fleet: Config.Founders is %d: give 0 to 64", c.Founders)
+	case c.Founders > 0 && c.JoinOnly:
+		return errors.New("fleet: Config.Founders has no effect with Config.JoinOnly: leave one of them out")
 	case c.Settle < 0:
 		return fmt.Errorf("fleet: Config.Settle is %s: give a positive duration, or 0 for the default", c.Settle)
 	case c.RejoinInterval < 0:

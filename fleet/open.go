@@ -106,7 +106,10 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, Founders: cfg.Founders, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
 		Rand: n.rand, NewID: parts.ID, Log: n.log, Exec: n.exec, Store: n.store, Wal: n.wal, Peers: n.peers, Catalog: n.catalog, Events: n.events,
 		Advertise: func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin()) }, ExplainUnreached: n.inspector.ExplainUnreached,
-		Voter: bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet,
+		Voter: bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet, FleetName: cfg.FleetName,
+	}
+	if err := n.bootstrap.OpenName(); err != nil {
+		return nil, err
 	}
 	if err := n.bootstrap.OpenCatalog(); err != nil {
 		return nil, err
@@ -223,6 +226,7 @@ func (n *Node) openGossip(open func(gossip.Config) (peers.Gossip, error)) (err e
 		Meta: gossip.Meta{
 			Fleet: n.bootstrap.Fleet, Node: n.id, Boot: n.boot, Name: n.cfg.Name, State: gossip.StateInactive,
 			ProtocolMin: wire.ProtocolMin, ProtocolMax: wire.ProtocolMax, List: bootstrap.ListID(n.cfg.Join),
+			FleetName: n.cfg.FleetName, JoinOnly: n.cfg.JoinOnly,
 		},
 		Bind: n.cfg.Gossip, Advertise: n.cfg.AdvertiseGossip, Join: n.cfg.Join, Keys: n.cfg.Keys,
 		Local: n.cfg.Local, Logger: n.log, OnChange: n.peers.Changes.Raise,

@@ -239,7 +239,7 @@ func (c *Config) resolve(ctx context.Context, host string) ([]net.IPAddr, error)
 	var dns *net.DNSError
 	switch {
 	case errors.As(err, &dns) && dns.IsNotFound || err == nil && len(ips) == 0:
-		return nil, fmt.Errorf("%w does not know the name %s yet", errDNS, host)
+		return nil, fmt.Errorf("%w %s yet", errUnknownName, host)
 	case err != nil:
 		return nil, fmt.Errorf("%w cannot resolve the name %s: %w", errDNS, host, err)
 	}
@@ -247,6 +247,7 @@ func (c *Config) resolve(ctx context.Context, host string) ([]net.IPAddr, error)
 }
 
 var (
-	errDNS       = errors.New("DNS") // distinguishes failed lookups from invalid addresses
-	errNoAddress = errors.New("this node has no address yet")
+	errDNS         = errors.New("DNS") // distinguishes failed lookups from invalid addresses
+	errUnknownName = fmt.Errorf("%w does not know the name", errDNS)
+	errNoAddress   = errors.New("this node has no address yet")
 )

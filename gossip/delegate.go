@@ -159,6 +159,7 @@ func (d delegate) alive(n *memberlist.Node) {
 		g.mu.Unlock()
 		return
 	}
+	g.transport.unmute(n.Name)
 	g.heard(n, claim{started, meta, n.Address()})
 	twin := meta.Node == g.meta.Node && started > g.started
 	g.mu.Unlock()

@@ -12,7 +12,7 @@
 //     packets of other nodes could be replayed.
 //   - A partition of any length heals by itself: every node that is not alive, and every
 //     address in Config.Join or passed to Seek, is tried forever, by all nodes together
-//     about once a second.
+//     about once a second. Names in Config.Join are resolved at least as often.
 //   - Nodes of two fleets never appear in each other's lists. A new node without a
 //     fleet may gossip with one to find it.
 //

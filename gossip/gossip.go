@@ -127,6 +127,9 @@ func Start(config Config) (*Gossip, error) {
 	g.work.Go(g.rejoin)
 	g.work.Go(g.joinProbers)
 	g.work.Go(g.tell)
+	if slices.ContainsFunc(config.Join, hasName) {
+		g.work.Go(g.followSeeds)
+	}
 	if config.movable(ip) {
 		g.work.Go(g.follow)
 	}
@@ -241,8 +244,14 @@ func (g *Gossip) Processes(node ident.NodeID) []Member {
 func (g *Gossip) Forget(node ident.NodeID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	last := g.table.current(node)
 	if !g.table.forget(node) {
 		return false
+	}
+	if last != nil {
+		if _, returning := g.claims[last.name]; !returning {
+			g.transport.mute(last.name)
+		}
 	}
 	g.changed()
 	return true

@@ -68,6 +68,11 @@ type Meta struct {
 	// List identifies the node's list of join addresses; 0 if it has none. Only fresh nodes
 	// with the same list create a fleet together.
 	List uint64
+
+	// FleetName is the name of the fleet that the node expects or belongs to; empty if it was given none.
+	FleetName string
+	// JoinOnly is set if the node takes no part in creating a fleet.
+	JoinOnly bool
 }
 
 type textField struct {
@@ -90,7 +95,16 @@ func (m Meta) Validate() error {
 //	version u8 | fleet u64 | node u64 | boot u64 | state u8 |
 //	protocol min u16 | protocol max u16 | list u64 |
 //	four times (length u8 | bytes): name, zone, wire, admin
+//
+// If FleetName or JoinOnly is set, a section follows that release 6 ignores:
+//
+//	joinSection u8 | join only u8 | length u8 | fleet name
 const metaFixed = 1 + 3*8 + 1 + 2*2 + 8
+
+const (
+	joinSection  = 1
+	joinOnlyFlag = 1
+)
 
 func (m Meta) encode() ([]byte, error) {
 	if m.Node == 0 {
@@ -126,6 +140,16 @@ func (m Meta) encode() ([]byte, error) {
 		b = append(b, byte(len(*f.value)))
 		b = append(b, *f.value...)
 	}
+	if len(m.FleetName) > fieldLimit || !printable(m.FleetName) {
+		return nil, fmt.Errorf("%w: FleetName is %q: use at most %d bytes of printable UTF-8", ErrMeta, m.FleetName, fieldLimit)
+	}
+	if m.FleetName != "" || m.JoinOnly {
+		var flags byte
+		if m.JoinOnly {
+			flags = joinOnlyFlag
+		}
+		b = append(append(b, joinSection, flags, byte(len(m.FleetName))), m.FleetName...)
+	}
 	if over := len(b) - MetaLimit; over > 0 {
 		return nil, fmt.Errorf("%w: %d bytes in all, limit %d: %s is the longest with %d bytes: shorten it by %d",
 			ErrMeta, len(b), MetaLimit, longest.name, len(*longest.value), over)
@@ -159,6 +183,15 @@ func decodeMeta(b []byte) (Meta, error) {
 		}
 		*f.value = string(rest[1 : 1+int(rest[0])])
 		rest = rest[1+int(rest[0]):]
+	}
+	if len(rest) > 0 && rest[0] == joinSection {
+		if len(rest) < 3 || len(rest)-3 < int(rest[2]) {
+			return Meta{}, fmt.Errorf("%w: cut short in FleetName", ErrMeta)
+		}
+		if rest[1] > joinOnlyFlag {
+			return Meta{}, fmt.Errorf("%w: JoinOnly is %d: want 0 or 1", ErrMeta, rest[1])
+		}
+		m.JoinOnly, m.FleetName = rest[1] == joinOnlyFlag, string(rest[3:3+int(rest[2])])
 	}
 	if err := m.Validate(); err != nil {
 		return Meta{}, err

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -92,6 +93,9 @@ func (g *Gossip) rejoinRound() time.Duration {
 	}
 	addrs, living, pause := g.absent()
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	if i := slices.IndexFunc(addrs, g.isSeed); i > 0 {
+		addrs[0], addrs[i] = addrs[i], addrs[0] // fresh nodes could create a fleet there, so other missing nodes must not crowd it out
+	}
 	limit := rejoinAtOnce
 	var alone time.Duration
 	if living > 1 {

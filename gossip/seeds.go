@@ -1,7 +1,9 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -18,6 +20,10 @@ type Seed struct {
 	Node ident.NodeID // the living node there; 0 if there is none
 	At   time.Time    // of the last attempt; zero before the first
 	Err  error        // one line: why no node is known there; ErrForeignFleet for a node of another fleet
+
+	// Fleet is the fleet to which the entry leads, or 0. Unlike Node, it is also set for a name that stands for several nodes, and
+	// for a node that advertises another address.
+	Fleet ident.FleetID
 }
 
 // seed is one entry of Config.Join. Its name is resolved in every round, because it may not exist
@@ -32,7 +38,43 @@ type seed struct {
 // dnsTimeout bounds the time to resolve all names.
 const dnsTimeout = 5 * time.Second
 
-func (g *Gossip) resolveSeeds() {
+// lookupsPerSecond is about how often all nodes together resolve each name of Config.Join. One node does so at most once a second.
+const lookupsPerSecond = 4
+
+// followSeeds starts a round of rejoin when a name of Config.Join gets a new address. While no node is missing, rounds are so rare that
+// fresh nodes behind the names would create a fleet of their own before the next one.
+func (g *Gossip) followSeeds() {
+	for {
+		_, living, _ := g.absent()
+		pause := min(max(time.Duration(living)*time.Second/lookupsPerSecond, time.Second), maxRejoinPause)
+		select {
+		case <-g.ctx.Done():
+			return
+		case <-g.left:
+			return
+		case <-time.After(jitter(pause)):
+		}
+		if g.resolveSeeds() {
+			g.lookAgain()
+		}
+	}
+}
+
+// hasName reports whether the host of an address needs a lookup.
+func hasName(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return net.ParseIP(host) == nil
+}
+
+// isSeed reports whether an entry of Config.Join resolves to the address.
+func (g *Gossip) isSeed(addr string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.ContainsFunc(g.seeds, func(s seed) bool { return slices.Contains(s.resolved, addr) })
+}
+
+// resolveSeeds looks up all entries, and reports whether any has new addresses.
+func (g *Gossip) resolveSeeds() (moved bool) {
 	ctx, cancel := context.WithTimeout(g.ctx, dnsTimeout)
 	defer cancel()
 	var lookups sync.WaitGroup
@@ -47,13 +89,17 @@ func (g *Gossip) resolveSeeds() {
 			s := &g.seeds[i]
 			if err != nil {
 				g.note(s, err)
+				if errors.Is(err, errUnknownName) && g.meta.Fleet != 0 {
+					s.resolved = nil // the address may go to a node of another fleet
+				}
 			} else if !slices.Equal(s.resolved, resolved) {
-				s.resolved, s.err = resolved, nil
+				s.resolved, s.err, moved = resolved, nil, true
 				g.changed()
 			}
 		})
 	}
 	lookups.Wait()
+	return moved
 }
 
 // tried records the result of an attempt to join an address.
@@ -80,14 +126,23 @@ func (g *Gossip) Seeds() []Seed {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	at := map[string]ident.NodeID{g.addr: g.meta.Node}
+	fleetAt, anyFleet := map[string]ident.FleetID{g.addr: g.meta.Fleet}, g.meta.Fleet
 	for _, m := range g.listed() {
 		if m.Alive {
 			at[m.Addr] = m.Node
+			fleetAt[m.Addr], anyFleet = m.Fleet, cmp.Or(anyFleet, m.Fleet)
 		}
 	}
 	out := make([]Seed, len(g.seeds))
 	for i, s := range g.seeds {
 		out[i] = Seed{Addr: s.addr, At: s.at}
+		known := false
+		for _, addr := range s.resolved {
+			out[i].Fleet, known = cmp.Or(out[i].Fleet, fleetAt[addr]), known || at[addr] != 0
+		}
+		if !known && errors.Is(s.err, errElsewhere) {
+			out[i].Fleet = anyFleet // the node there has answered, so it is one of the members
+		}
 		if several(s.resolved) {
 			out[i].Err = fmt.Errorf("the name stands for %d addresses: list each node by a name or address of its own", len(s.resolved))
 			continue

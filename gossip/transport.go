@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log"
+	"maps"
 	"net"
 	"sync"
 	"syscall"
@@ -32,7 +33,8 @@ type transport struct {
 	cancel      context.CancelFunc
 
 	mu      sync.Mutex
-	blocked map[string]struct{} // names of processes
+	blocked map[string]struct{}  // names of processes
+	muted   map[string]time.Time // since when, by name of the process
 	conns   map[net.Conn]struct{}
 }
 
@@ -71,6 +73,7 @@ func listen(ip net.IP, port int, encrypted bool, logger *log.Logger, refused fun
 		open:         newPlaces(openStreams, openStreamsEach),
 		large:        newPlaces(largeStates, largeStatesEach),
 		blocked:      make(map[string]struct{}),
+		muted:        make(map[string]time.Time),
 		conns:        make(map[net.Conn]struct{}),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -135,6 +138,9 @@ func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, 
 	if t.isBlocked(to.Name) {
 		return time.Time{}, refusal("write", "udp")
 	}
+	if t.isMuted(to.Name) {
+		return time.Now(), nil
+	}
 	return t.NetTransport.WriteToAddress(b, to)
 }
 
@@ -189,6 +195,30 @@ func (t *transport) isBlocked(name string) bool {
 	defer t.mu.Unlock()
 	_, blocked := t.blocked[name]
 	return blocked
+}
+
+// mutedFor is longer than memberlist keeps sending news to a dead process.
+const mutedFor = time.Minute
+
+// mute drops the packets for a process that was forgotten. They would lead a fresh node at its address to this fleet.
+func (t *transport) mute(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.muted, func(_ string, since time.Time) bool { return time.Since(since) > mutedFor })
+	t.muted[name] = time.Now()
+}
+
+func (t *transport) unmute(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.muted, name)
+}
+
+func (t *transport) isMuted(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	since, muted := t.muted[name]
+	return muted && time.Since(since) <= mutedFor
 }
 
 // Shutdown frees the port and closes all connections.

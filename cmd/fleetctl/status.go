@@ -55,6 +55,9 @@ func (a *app) printStatus(s view.Status) error {
 	}
 	facts := &grid{header: []string{"FACT", "VALUE"}}
 	facts.add("fleet", s.FleetID)
+	if s.FleetName != "" {
+		facts.add("fleet name", s.FleetName)
+	}
 	facts.add("asked", s.Node)
 	if s.ClusterVersion != 0 {
 		facts.add("cluster version", s.ClusterVersion)

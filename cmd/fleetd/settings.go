@@ -46,6 +46,8 @@ type settings struct {
 	TLSShared           bool          `toml:"tls-shared"`
 	GossipKeysFile      string        `toml:"gossip-keys-file"`
 	Join                addresses     `toml:"join"`
+	JoinOnly            bool          `toml:"join-only"`
+	Fleet               string        `toml:"fleet"`
 	Weight              int           `toml:"weight"`
 	Label               labels        `toml:"label"`
 	MemberMemory        cli.ByteCount `toml:"member-memory"`
@@ -107,6 +109,8 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.BoolVar(&s.TLSShared, "tls-shared", s.TLSShared, "accept certificates that do not name their node, such as one shared by all nodes; anyone who has one can then impersonate any node")
 	f.StringVar(&s.GossipKeysFile, "gossip-keys-file", s.GossipKeysFile, "file with the gossip encryption keys, one base64 key per line; the first key is used to encrypt")
 	f.Var(&s.Join, "join", "comma-separated gossip addresses of the nodes that create the fleet; use the same list on all nodes")
+	f.BoolVar(&s.JoinOnly, "join-only", s.JoinOnly, "never create a fleet, only join one; set it on all nodes once the fleet exists")
+	f.StringVar(&s.Fleet, "fleet", s.Fleet, "name of the fleet, such as shop-prod; the node joins only a fleet with this name")
 	f.IntVar(&s.Weight, "weight", s.Weight, "this node's share of the members, relative to other nodes")
 	f.Var(&s.Label, "label", "label for this node, such as disk=ssd, which groups can require and other nodes can look up; can be repeated")
 	f.Var(&s.MemberMemory, "member-memory", "memory limit for groups, such as 2GiB; above it, idle groups are unloaded early; 0 means the default")
@@ -252,6 +256,7 @@ func (s *settings) readFile(name string) error {
 func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 	c := fleet.Config{
 		DataDir: s.Data, InMemory: s.InMemory, Restored: s.Restored, Name: s.Name, Types: builtin.Types(), Join: s.Join,
+		FleetName: s.Fleet, JoinOnly: s.JoinOnly,
 		Gossip: s.Gossip, Listen: s.Listen, AdvertiseGossip: s.AdvertiseGossip, AdvertiseListen: s.AdvertiseListen,
 		SharedCertificate: s.TLSShared, Insecure: s.Insecure, Admin: s.Admin, Weight: s.Weight, Labels: s.Label, MemberMemory: int64(s.MemberMemory), PurgeAfter: time.Duration(s.PurgeAfter), StabilizationWindow: time.Duration(s.StabilizationWindow),
 		Backups:    fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep, Rate: cmp.Or(int64(s.BackupRate), -1)},

@@ -23,7 +23,8 @@ import (
 // Status is the state of the whole fleet, as one node sees it.
 type Status struct {
 	FleetID             ident.FleetID `json:"fleet_id"`
-	Node                string        `json:"node"` // the node that answers
+	FleetName           string        `json:"fleet_name,omitempty"` // empty if the fleet has no name
+	Node                string        `json:"node"`                 // the node that answers
 	Nodes               []Node        `json:"nodes"`
 	Groups              int           `json:"groups"`
 	GroupsUnused        int           `json:"groups_unused"`    // those of them that nobody has used yet, so they have no members
@@ -337,7 +338,7 @@ const ProblemIsolated = "node_isolated"
 
 // Problem is something that an operator should know, with a remedy.
 type Problem struct {
-	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_isolated, link_broken, link_lossy, node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked, gossip_blocked, releases_differ, tokens_differ, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind, history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs, global_index_interrupted, global_index_unknown
+	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_isolated, link_broken, link_lossy, node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, fleet_name_differs, join_list_outdated, starting, certificate, address_unresolved, udp_blocked, gossip_blocked, releases_differ, tokens_differ, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind, history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs, global_index_interrupted, global_index_unknown
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`
 	Remedy string `json:"remedy,omitempty"`

@@ -65,7 +65,7 @@ func (in *Inspector) Joining(last error) (*view.Joining, *NotJoinedError) {
 		j.State = view.JoiningNotActivated
 	}
 	l := in.Bootstrap.Listed()
-	if l.Has(in.ID) {
+	if l.Has(in.ID) && !self.JoinOnly {
 		j.ListedSeen, j.ListedWanted = len(l.Fresh), l.Majority()
 	}
 	for _, s := range in.Peers.Gossip.Seeds() {
@@ -90,6 +90,11 @@ func (in *Inspector) whyNotJoined(j *view.Joining, fleet ident.FleetID, l *boots
 		fmt.Fprintf(&b, "node %s is in no fleet yet", in.name())
 		if j.State == view.JoiningNotActivated {
 			b.WriteString(" and was not activated")
+		}
+		if obstacle := in.Bootstrap.Obstacle(); obstacle != nil {
+			fmt.Fprintf(&b, "; %s", obstacle.Reason)
+			remedy = obstacle.Remedy
+			break
 		}
 		if l.Size == 0 {
 			remedy = "activate it: without join addresses it creates a fleet"

@@ -52,6 +52,7 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 	nodes, hosted := c.Nodes(), c.Members()
 	ns := catalog.NamesOf(nodes)
 	s := view.Status{FleetID: in.Store.Identity().Fleet, Node: in.name(), GroupsUnused: c.NumUnused(), GroupsLingering: c.NumLingering(""), Problems: []view.Problem{}}
+	s.FleetName = in.Bootstrap.NameOfFleet()
 	s.Groups = c.NumGroups() + s.GroupsUnused - s.GroupsLingering
 	for _, node := range nodes {
 		s.Nodes = append(s.Nodes, in.viewNode(node, ns, hosted[node.ID], table))

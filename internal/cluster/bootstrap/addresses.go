@@ -44,6 +44,7 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 			nodes = c.Nodes()
 		}
 		b.Peers.Follow(nodes)
+		b.storeAgreedName(nodes)
 		if wanted := b.addresses(nodes, known); !slices.Equal(wanted, known) {
 			known = wanted
 			b.Peers.Gossip.Seek(known)

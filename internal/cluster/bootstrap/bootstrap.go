@@ -1,6 +1,6 @@
 // Package bootstrap brings a node into a fleet and keeps it there.
 //
-// A fresh node looks for the fleet at its join addresses. If there is none, the listed nodes choose one that creates it
+// A fresh node looks for the fleet at its join addresses (find.go). If there is none, the listed nodes choose one that creates it
 // (create.go, vote.go). Activate registers this process as the node (identity.go), gives it a copy of the catalog, and
 // has the catalog list it as active. While the node runs, it reports changes of its addresses (addresses.go), and
 // enters the fleet again if the fleet declared it dead (given_up.go).
@@ -52,6 +52,7 @@ type Bootstrap struct {
 	InMemory   bool
 	Labels     map[string]string
 	Join       []string
+	FleetName  string
 	Founders   int    // see deprecated.go
 	GossipAddr string // where gossip was told to listen
 	Local      bool
@@ -86,9 +87,10 @@ type Bootstrap struct {
 	zone     string
 	renewed  time.Time // see renewPause
 
-	drainedAt atomic.Int64  // of the operator's drain under which Activate returned last, see ActivatedDrained
-	entered   atomic.Bool   // see Entered
-	discarded atomic.Uint64 // the member of the catalog that discardAhead has given up
+	drainedAt  atomic.Int64  // of the operator's drain under which Activate returned last, see ActivatedDrained
+	entered    atomic.Bool   // see Entered
+	nameStored atomic.Bool   // see nameKey
+	discarded  atomic.Uint64 // the member of the catalog that discardAhead has given up
 
 	lastRestored string // the last Config.Restored of this folder
 
@@ -144,6 +146,7 @@ func (b *Bootstrap) adopt(fleet ident.FleetID) error {
 	if err := b.Store.SetIdentity(identity); err != nil {
 		return fmt.Errorf("fleet: record that the node belongs to fleet %s: %w", fleet, err)
 	}
+	b.storeName()
 	b.Wire.SetFleet(fleet)
 	b.Fleet = fleet
 	return b.Peers.Gossip.UpdateMeta(func(m *gossip.Meta) { m.Fleet = fleet })
@@ -365,9 +368,13 @@ func (b *Bootstrap) Left(ctx context.Context) error {
 func (b *Bootstrap) FollowGossip(ctx context.Context) {
 	for {
 		heard, changed := b.Peers.Changed(), b.Catalog.Changed()
+		var wait time.Duration
+		if b.Peers.Gossip.Self().Fleet == 0 && b.Obstacle() != nil {
+			wait = max(b.listensFor(), 0) // the decision may change when the node has listened long enough
+		}
 		b.meetFleet()
 		b.tellState()
-		if b.Exec.Await(ctx, 0, heard, changed) != nil {
+		if b.Exec.Await(ctx, wait, heard, changed) != nil {
 			return
 		}
 	}
@@ -386,7 +393,7 @@ func (b *Bootstrap) meetFleet() {
 	if begun, _ := b.Store.Get(creatingKey); len(begun) == 8 {
 		return
 	}
-	if fleet := fleetOf(b.Peers.Gossip.Members()); fleet != 0 {
+	if fleet, _ := b.decide(); fleet != 0 {
 		if err := b.adopt(fleet); err != nil {
 			b.Log.Error("the fleet that was met could not be joined", "fleet", fleet, "error", err)
 		}

@@ -32,6 +32,9 @@ const (
 	// tries its address about once a second. So a node that lost its data hears from its fleet in this time.
 	listenFirst      = 5 * time.Second
 	listenFirstLocal = 2 * time.Second // with Config.Local
+	// listenForDNS is added if the join list has host names. They may just have been moved from the nodes of a fleet, which notices that
+	// only when its cached answers expire. Go itself caches the hosts file this long.
+	listenForDNS = 5 * time.Second
 	// voteTimeout limits one round of votes.
 	voteTimeout = 2 * time.Second
 	// createInstead is how long a node waits for the first node of the list to create the fleet, before it tries
@@ -48,18 +51,29 @@ func (b *Bootstrap) findFleet(ctx context.Context) error {
 		return err
 	}
 	if len(begun) == 8 {
+		if b.Peers.Gossip.Self().JoinOnly {
+			return fmt.Errorf("fleet: node %s had begun to create a fleet: start it without JoinOnly (--join-only) to finish, or with an empty data directory", b.Name)
+		}
 		return b.create(ident.FleetID(binary.LittleEndian.Uint64(begun)))
 	}
 	speak := b.Exec.Now().Add(waitInSilence)
 	for {
 		changed := b.Peers.Changed()
-		if fleet := fleetOf(b.Peers.Gossip.Members()); fleet != 0 {
+		wait, why := b.listensFor(), ErrListening
+		fleet, obstacle := b.decide()
+		if fleet != 0 {
 			return b.adopt(fleet)
 		}
-		if chosen := b.Voter.chosen.Load(); chosen != nil {
+		if chosen := b.Voter.chosen.Load(); chosen != nil && obstacle == nil {
 			return b.create(chosen.Fleet)
 		}
-		wait, why := b.listensFor(), ErrListening
+		remedy := "start more of the nodes that the join list names, and check their addresses"
+		if obstacle != nil {
+			why, remedy = obstacle, obstacle.Remedy
+			if wait <= 0 {
+				wait = time.Second
+			}
+		}
 		if wait <= 0 {
 			if len(b.Join) == 0 && b.Founders <= 1 {
 				return b.create(ident.FleetID(b.NewID()))
@@ -70,7 +84,7 @@ func (b *Bootstrap) findFleet(ctx context.Context) error {
 		}
 		now := b.Exec.Now()
 		if !now.Before(speak) {
-			b.Log.Warn("no fleet was found yet: start more of the nodes that the join list names, and check their addresses", "join", b.Join, "reason", why)
+			b.Log.Warn("no fleet was found yet: "+remedy, "join", b.Join, "reason", why)
 			speak = now.Add(time.Minute)
 		}
 		if err := b.Exec.Await(ctx, min(wait, speak.Sub(now)), changed); err != nil {
@@ -91,7 +105,16 @@ func (b *Bootstrap) listensFor() time.Duration {
 	if b.Local {
 		listen = listenFirstLocal
 	}
+	if slices.ContainsFunc(b.Join, canMove) {
+		listen += listenForDNS
+	}
 	return b.Peers.Started.Add(listen).Sub(b.Exec.Now())
+}
+
+// canMove reports whether a join address has a name that can be pointed at another machine.
+func canMove(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host != "localhost" && net.ParseIP(host) == nil
 }
 
 // createTogether has the fresh nodes of the list choose the one that creates the fleet, if enough of them are there. It
@@ -110,11 +133,12 @@ func (b *Bootstrap) createTogether(ctx context.Context) (time.Duration, error) {
 
 // ListedNodes are the nodes at the addresses of Config.Join.
 type ListedNodes struct {
-	Size   int           // of the list
-	Fresh  []gossip.Meta // in no fleet and given the same list, in its order; this node may be one
-	unlike []string      // names of nodes that were given another list
-	other  []string      // addresses of nodes that run another version
-	addr   string        // where this node gossips
+	Size    int           // of the list
+	Fresh   []gossip.Meta // in no fleet and given the same list, in its order; this node may be one
+	unlike  []string      // names of nodes that were given another list
+	abstain []string      // names of nodes that expect another fleet, or may only join
+	other   []string      // addresses of nodes that run another version
+	addr    string        // where this node gossips
 
 	founders int // see deprecated.go
 }
@@ -136,6 +160,8 @@ func (l *ListedNodes) Missing(own ident.NodeID) error {
 		return fmt.Errorf("another version runs at %s", strings.Join(l.other, ", "))
 	case len(l.unlike) > 0:
 		return fmt.Errorf("another list of join addresses was given to %s", strings.Join(l.unlike, ", "))
+	case len(l.abstain) > 0 && len(l.Fresh) < l.Majority():
+		return fmt.Errorf("another fleet name, or --join-only, was given to %s", strings.Join(l.abstain, ", "))
 	case !l.Has(own):
 		return fmt.Errorf("its own gossip address, %s, is not in its list of join addresses, so it waits for a fleet and creates none", l.addr)
 	case len(l.Fresh) >= l.Majority():
@@ -153,6 +179,8 @@ func (l *ListedNodes) Remedy(own ident.NodeID) string {
 		return "run the same version on all nodes; stop a fleet of release 1 and convert it with fleetd migrate"
 	case len(l.unlike) > 0:
 		return "give all nodes the same --join"
+	case len(l.abstain) > 0 && len(l.Fresh) < l.Majority():
+		return "to create a fleet, start the listed nodes with the same --fleet and without --join-only"
 	case !l.Has(own):
 		return "start the listed nodes; if this one should create the fleet with them, add " + l.addr + " to --join on all of them"
 	case len(l.Fresh) >= l.Majority():
@@ -180,6 +208,8 @@ func (b *Bootstrap) Listed() *ListedNodes {
 		case errors.Is(s.Err, gossip.ErrVersion):
 			l.other = append(l.other, s.Addr)
 		case !m.Alive || m.Fleet != 0:
+		case m.JoinOnly || m.FleetName != own.FleetName:
+			l.abstain = append(l.abstain, m.Name)
 		case m.List == own.List:
 			l.Fresh = append(l.Fresh, m.Meta)
 		default:
@@ -208,16 +238,6 @@ func (b *Bootstrap) noFleet(err, why error) error {
 	return fmt.Errorf("fleet: node %s looked for a fleet at %s: %w: %w", b.Name, strings.Join(b.Join, ", "), ErrNoFleet, err)
 }
 
-// fleetOf returns the fleet of the first node that is in one, or 0.
-func fleetOf(members []gossip.Member) ident.FleetID {
-	for _, m := range members {
-		if m.Fleet != 0 {
-			return m.Fleet
-		}
-	}
-	return 0
-}
-
 // choose has the fresh nodes choose which of them creates the fleet, and tells that node. It returns nil only if this
 // node was chosen. After an error it may be called again.
 func (b *Bootstrap) choose(ctx context.Context, l *ListedNodes) error {
@@ -225,7 +245,7 @@ func (b *Bootstrap) choose(ctx context.Context, l *ListedNodes) error {
 	if err != nil {
 		return err
 	}
-	list := b.Peers.Gossip.Self().List
+	list := electorate(b.Peers.Gossip.Self())
 	for request, more := p.next(); more; request, more = p.next() {
 		request.List = list
 		b.collectVotes(ctx, l.Fresh, request, p)
@@ -295,8 +315,8 @@ func (b *Bootstrap) ServeVote(r VoteRequest) (voteReply, error) {
 	if fleet := b.Store.Identity().Fleet; fleet != 0 {
 		return voteReply{}, fmt.Errorf("node %s is of fleet %s already: %w", b.Name, fleet, catalog.ErrRefused)
 	}
-	if r.List != b.Peers.Gossip.Self().List {
-		return voteReply{}, fmt.Errorf("node %s was given another list of join addresses: give all the same: %w", b.Name, catalog.ErrRefused)
+	if r.List != electorate(b.Peers.Gossip.Self()) {
+		return voteReply{}, fmt.Errorf("node %s was given another list of join addresses or another fleet name: give all the same: %w", b.Name, catalog.ErrRefused)
 	}
 	if r.Step == stepChosen {
 		if r.Value.Creator == b.ID {
@@ -307,6 +327,9 @@ func (b *Bootstrap) ServeVote(r VoteRequest) (voteReply, error) {
 	}
 	if b.listensFor() > 0 {
 		return voteReply{}, fmt.Errorf("node %s gives no vote yet: %w: %w", b.Name, ErrListening, catalog.ErrRefused)
+	}
+	if obstacle := b.Obstacle(); obstacle != nil {
+		return voteReply{}, fmt.Errorf("node %s gives no vote: %w: %w", b.Name, obstacle, catalog.ErrRefused)
 	}
 	return b.Voter.vote(r)
 }

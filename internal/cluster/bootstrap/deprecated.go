@@ -21,7 +21,7 @@ func (b *Bootstrap) founders() *ListedNodes {
 	own := b.Peers.Gossip.Self()
 	l := &ListedNodes{Size: len(b.Join), Fresh: []gossip.Meta{own}, founders: b.Founders}
 	for _, m := range b.Peers.Gossip.Members() {
-		if m.Node != b.ID && m.Alive && m.Fleet == 0 && m.List == own.List {
+		if m.Node != b.ID && m.Alive && m.Fleet == 0 && electorate(m.Meta) == electorate(own) {
 			l.Fresh = append(l.Fresh, m.Meta)
 		}
 	}

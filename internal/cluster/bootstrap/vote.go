@@ -48,7 +48,7 @@ const (
 
 type VoteRequest struct {
 	Step   step
-	List   uint64 // the ListID of the proposer's Config.Join
+	List   uint64 // the proposer's electorate
 	Ballot ballot
 	Value  creation // not in stepPrepare
 }
