@@ -75,14 +75,13 @@ const maxPasses = 3
 // The first object of a pass needs no record, because to give the same answers at that moment is enough. Keys and absent objects have none,
 // so if there are any, their confirmation comes first and fixes the moment.
 func (a *Attempt) check() error {
-	var absent, present []*object
+	var absent []*object
 	for _, name := range slices.Sorted(maps.Keys(a.objects)) {
 		if o := a.objects[name]; o.absent {
 			absent = append(absent, o)
-		} else if len(o.steps) > 0 {
-			present = append(present, o)
 		}
 	}
+	present := a.presentByLastCall()
 	for pass := 1; ; pass++ {
 		fixed, err := a.checkFacts(absent)
 		if err != nil {
@@ -101,6 +100,18 @@ func (a *Attempt) check() error {
 			present = slices.Insert(slices.Delete(present, i, i+1), 0, changed)
 		}
 	}
+}
+
+// presentByLastCall returns the objects that exist, in the order of their last calls. A leader keeps a checked record in proportion to
+// its age. In this order, every record is about one pass old when it is checked, so it lasts until the next pass.
+func (a *Attempt) presentByLastCall() (present []*object) {
+	for i := len(a.steps) - 1; i >= 0; i-- {
+		if o := a.objects[a.steps[i].Group]; !o.absent && !slices.Contains(present, o) {
+			present = append(present, o)
+		}
+	}
+	slices.Reverse(present)
+	return present
 }
 
 // checkFacts confirms the keys and the absent objects, and reports whether there are any.
