@@ -47,6 +47,10 @@ type Config struct {
 	// InMemory keeps all data in memory. After a restart the process is a new node, and data that only stopped nodes
 	// had is lost.
 	InMemory bool
+	// LeaveOnShutdown is for machines whose disks go away with them. [Node.Shutdown] then moves all replicas away at full speed, also while
+	// balancing is paused, and removes the node from the fleet. If that is not complete when its context ends, it returns
+	// [ErrStillNeeded]. [Node.Close] is not affected. By default, a node that stops is expected to return with its data directory.
+	LeaveOnShutdown bool
 
 	// Name is the name of the node for operators. Default: the host's name. It should be unique in the fleet: nodes with the same name are
 	// shown with the first digits of their IDs, such as host@7be4.

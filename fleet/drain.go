@@ -3,11 +3,13 @@ package fleet
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -49,7 +51,7 @@ func (n *Node) Forget(ctx context.Context, node string, force bool) error {
 }
 
 // Pause stops the planner from starting moves, including repairs, until Resume is called. Moves that have started
-// continue. by and reason tell other operators who paused the moves, and why.
+// continue, and a node with [Config.LeaveOnShutdown] can still leave. by and reason tell other operators who paused the moves, and why.
 func (n *Node) Pause(ctx context.Context, by, reason string) error {
 	err := n.do(ctx, control.Request{Settings: &control.SettingsRequest{Pause: &control.PauseRequest{By: by, Reason: reason}}})
 	return failed(err, "pause moves")
@@ -80,8 +82,14 @@ func (n *Node) do(ctx context.Context, r control.Request) error {
 // when the node has no members left and is inactive. If ctx ends first, the drain continues, and Deactivate can be
 // called again. progress may be nil; it is called whenever the progress changes. The next Activate ends this drain,
 // but not one of [Node.Drain].
+//
+// If ctx has a deadline, members move at full speed, even if that slows calls down.
 func (n *Node) Deactivate(ctx context.Context, progress func(view.DrainProgress)) error {
-	return n.drainer.While(ctx, func(p view.DrainProgress, changed bool) error {
+	how := catalog.Unhurried
+	if _, limited := ctx.Deadline(); limited {
+		how = catalog.Stopping
+	}
+	return n.drainer.While(ctx, how, func(p view.DrainProgress, changed bool) error {
 		if changed && progress != nil {
 			progress(p)
 		}
@@ -95,8 +103,22 @@ func (n *Node) Deactivate(ctx context.Context, progress func(view.DrainProgress)
 //
 // The error says that ctx ended during the drain, or what failed. The node is closed in any case. progress may be nil;
 // it is called as by Deactivate.
+//
+// With [Config.LeaveOnShutdown], Shutdown returns nil only if the node has left the fleet, so that its data directory can be discarded.
+// Until ctx ends, the node keeps serving and draining, also while no other node can take its members. The error then is [ErrStillNeeded].
 func (n *Node) Shutdown(ctx context.Context, progress func(view.DrainProgress)) error {
-	return errors.Join(n.drainer.ForStop(ctx, progress), n.Close())
+	if !n.cfg.LeaveOnShutdown {
+		return errors.Join(n.drainer.ForStop(ctx, progress), n.Close())
+	}
+	err := n.drainer.ForGood(ctx, progress)
+	switch {
+	case err == nil:
+	case n.cfg.InMemory:
+		err = fmt.Errorf("%w: the replicas in the memory of node %s are lost: %w", ErrStillNeeded, n.cfg.Name, err)
+	default:
+		err = fmt.Errorf("%w: keep the data directory %s, and start node %s with it again: %w", ErrStillNeeded, n.cfg.DataDir, n.cfg.Name, err)
+	}
+	return errors.Join(err, n.Close())
 }
 
 // giveUpLeaderships transfers all leaderships to nodes that stay. It says first that this node stops, because the others would give

@@ -7,8 +7,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
-// Few groups move at a time, so a plan begins with those that the next failure would hurt most. The others wait, such as groups with all
-// their members on a node that is drained.
+// Few groups move at a time, so a plan begins with those that the next failure would hurt most. The others wait, such as groups that
+// keep their majority without a node that is drained.
 func TestHazard117_GroupsThatTheNextFailureWouldStopMoveFirst(t *testing.T) {
 	in := Input{Nodes: setState(setState(fleetOf(4, 4, 4), 1, Draining), 2, Dead)}
 	for _, i := range []int{1, 5, 9} {
@@ -17,8 +17,8 @@ func TestHazard117_GroupsThatTheNextFailureWouldStopMoveFirst(t *testing.T) {
 	var want, got []string
 	for _, g := range []Group{
 		{Name: "one copy, three are wanted", Replicas: 3, Members: []ident.NodeID{5}},
-		{Name: "one of three nodes is dead", Replicas: 3, Members: []ident.NodeID{2, 5, 9}},
 		{Name: "the only copy is on the drained node", Replicas: 1, Members: []ident.NodeID{1}},
+		{Name: "one of three nodes is dead", Replicas: 3, Members: []ident.NodeID{2, 5, 9}},
 		{Name: "two members, three are wanted", Replicas: 3, Members: []ident.NodeID{5, 9}},
 		{Name: "one of five nodes is dead", Replicas: 5, Members: []ident.NodeID{2, 5, 6, 9, 10}},
 		{Name: "one of three nodes is drained", Replicas: 3, Members: []ident.NodeID{1, 5, 9}},

@@ -31,7 +31,8 @@ func newRunCommand() *cobra.Command {
 			"variable overrides the file.\n\n" +
 			"SIGTERM or SIGINT stops the node. It first moves its replicas (called members) to other nodes, and\n" +
 			"waits at most --drain-timeout for that. A second signal stops the wait, and the process exits within\n" +
-			"5 s. The data directory is kept, so the node can be started again.\n\n" +
+			"5 s. The data directory is kept, so the node can be started again. With --leave-on-shutdown, the node\n" +
+			"leaves the fleet for good instead, and exits with 1 if the fleet still needs its data directory.\n\n" +
 			"SIGHUP reloads the settings. Changes to the admin tokens, gossip keys, log level and drain timeout\n" +
 			"apply immediately, and the node logs which other changes need a restart. Renewed certificates are\n" +
 			"picked up without a signal.",
@@ -133,7 +134,11 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 		return err
 	}
 	config.SettingWarnings = warnings
-	node, err := open(func(ctx context.Context) (*fleet.Node, error) { return fleet.Open(ctx, config) }, signals, log)
+	interrupts := signals
+	if s.LeaveOnShutdown {
+		interrupts = nil // only an open node can leave, so a signal waits until then
+	}
+	node, err := open(func(ctx context.Context) (*fleet.Node, error) { return fleet.Open(ctx, config) }, interrupts, log)
 	if err != nil {
 		if errors.Is(err, httpapi.ErrExposed) {
 			return usageError{fmt.Errorf("--admin %s can be reached from other machines: give --admin-token-file, or listen on 127.0.0.1", s.Admin)}
@@ -188,11 +193,15 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 			notify("STOPPING=1")
 			log.Info("stopping", "signal", got.String())
 			cancel() // ends an activation that still waits
-			drain := time.Duration(s.DrainTimeout)
-			if !active {
-				drain = 0
+			switch {
+			case s.LeaveOnShutdown:
+				err = s.leave(node, signals, log)
+			case active:
+				err = stop(time.Duration(s.DrainTimeout))
+			default:
+				err = stop(0)
 			}
-			if err := stop(drain); err != nil {
+			if err != nil {
 				return fmt.Errorf("stop: %w", err)
 			}
 			log.Info("stopped")

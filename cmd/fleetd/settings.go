@@ -69,6 +69,7 @@ type settings struct {
 	SnapshotOnClose     duration      `toml:"snapshot-on-close"`
 	Local               bool          `toml:"local"`
 	DrainTimeout        duration      `toml:"drain-timeout"`
+	LeaveOnShutdown     bool          `toml:"leave-on-shutdown"`
 	LogLevel            logLevel      `toml:"log-level"`
 	LogFormat           logFormat     `toml:"log-format"`
 	Founders            int           `toml:"founders"` // deprecated
@@ -134,6 +135,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.SnapshotOnClose, "snapshot-on-close", "how long a stopping node may spend on snapshots, which save it from replaying commands at its next start; 0s turns them off")
 	f.BoolVar(&s.Local, "local", s.Local, "use short timeouts, for a fleet that runs on one machine")
 	f.Var(&s.DrainTimeout, "drain-timeout", "how long a stopping node waits for its members to move to other nodes; with 0s they are not moved")
+	f.BoolVar(&s.LeaveOnShutdown, "leave-on-shutdown", s.LeaveOnShutdown, "for disks that go away with their machines: a stopping node leaves the fleet for good, and exits with 0 only if its data is no longer needed")
 	f.Var(&s.LogLevel, "log-level", "log level: debug, info, warn or error")
 	f.Var(&s.LogFormat, "log-format", "log format: console or json")
 	s.bindDeprecated(f)
@@ -262,7 +264,8 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		Backups:    fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep, Rate: cmp.Or(int64(s.BackupRate), -1)},
 		ScrubEvery: cmp.Or(time.Duration(s.ScrubEvery), -1),
 		EraseEvery: time.Duration(s.EraseEvery), EraseHistory: s.EraseHistory, EraseHistoryPrefix: s.EraseHistoryPrefix,
-		OverloadDelay: cmp.Or(time.Duration(s.OverloadDelay), -1), SnapshotOnClose: cmp.Or(time.Duration(s.SnapshotOnClose), -1),
+		LeaveOnShutdown: s.LeaveOnShutdown,
+		OverloadDelay:   cmp.Or(time.Duration(s.OverloadDelay), -1), SnapshotOnClose: cmp.Or(time.Duration(s.SnapshotOnClose), -1),
 		SlowCallThreshold: cmp.Or(time.Duration(s.SlowCallThreshold), -1),
 		Local:             s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
 	}
@@ -281,6 +284,8 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		return c, usageError{fmt.Errorf("--purge-after is %s: give some minutes, so that a node can restart without losing its members", s.PurgeAfter)}
 	case s.StabilizationWindow < 0:
 		return c, usageError{fmt.Errorf("--stabilization-window is %s: give 0s for the default, or more", s.StabilizationWindow)}
+	case s.DrainTimeout == 0 && s.LeaveOnShutdown:
+		return c, usageError{errors.New("--leave-on-shutdown needs time to move the replicas: set --drain-timeout to 15 s less than the grace period")}
 	case s.DrainTimeout < 0:
 		return c, usageError{fmt.Errorf("--drain-timeout is %s: give 0s or more", s.DrainTimeout)}
 	}

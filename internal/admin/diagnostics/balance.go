@@ -113,6 +113,8 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused 
 	}
 	if (v.State == view.BalanceDone || v.State == view.BalanceWaiting) && len(gone) > 0 {
 		v.Why += fmt.Sprintf("; gone for less than purge_after (%s), and not replaced yet: %s", span(r.Limits.PurgeAfter), first(gone, maxReturned))
+	} else if len(r.Silent) > 0 && len(refused) == 0 && (v.State == view.BalanceMoving || v.State == view.BalanceStuck && !lacksQuorum) {
+		v.Why += "; these nodes get no members because they do not answer: " + first(ns.AllOf(r.Silent), maxReturned)
 	}
 	return v
 }
@@ -136,18 +138,26 @@ func balanceState(v *view.Balance, r *planner.Report, helpless string) (state, w
 		if v.Pause.Reason != "" {
 			why += ": " + v.Pause.Reason
 		}
+		if r.Hurried > 0 {
+			why += "; " + hurried(r)
+		}
 		return view.BalancePaused, fmt.Sprintf("%s; %s should change; to continue: fleetctl balance resume", why, count(queued, "group"))
 	case v.SafetyHold != "" && v.Moving == 0:
 		return view.BalanceHeld, v.SafetyHold + ", so no member is replaced: start the nodes again, or forget those that will not return"
 	case v.Moving > 0:
 		why = fmt.Sprintf("%s of at most %d moving, %d left", count(v.Moving, "group"), v.MoveLimit, v.Left)
 		switch {
+		case r.Hurried > 0 && r.Uncommitted == nil:
+			why += "; " + hurried(r)
 		case v.SafetyHold != "":
 			why += "; no other may begin: " + v.SafetyHold
 		case r.Uncommitted != nil:
 			why += "; no other begins: " + uncommitted(r)
 		case v.ETA > 0:
 			why += fmt.Sprintf(", at %.1f a minute about %s", v.PerMinute, (time.Duration(v.ETA) * time.Second).String())
+		}
+		if r.Slowed && r.Hurried == 0 {
+			why += "; moves are throttled because calls have become slow"
 		}
 		return view.BalanceMoving, why
 	case queued > 0 && r.Uncommitted != nil:
@@ -184,6 +194,10 @@ func balanceState(v *view.Balance, r *planner.Report, helpless string) (state, w
 		return view.BalanceDone, "every group is where it should be, as far as the nodes allow: " + v.Problems[0].Reason
 	}
 	return view.BalanceDone, "every group is where it should be"
+}
+
+func hurried(r *planner.Report) string {
+	return count(r.Hurried, "group") + " moving at full speed, away from nodes that are stopping"
 }
 
 // uncommitted says why new targets are not committed.

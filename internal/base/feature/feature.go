@@ -125,5 +125,6 @@ const (
 // The features that are not released yet.
 const (
 	ReusedNames Feature = 7 // ended groups do not count toward MaxGroups when one of their names is used again
+	Departures  Feature = 7 // a restart ends the departure of a node that an operator has drained
 	TrackedKeys Feature = 7 // transactions track unique keys across their objects, probes pass locks, and a hold stops the time
 )

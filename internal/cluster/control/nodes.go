@@ -23,6 +23,8 @@ type StateRequest struct {
 	To   placement.State
 	// Lasts makes it an operator's drain, which a restart does not end. It has no effect while the catalog has the rules of release 3.
 	Lasts bool `msgpack:",omitempty"`
+	// Departure is set by a node that drains itself. It makes an earlier drain more urgent, but never less so.
+	Departure catalog.Departure `msgpack:",omitempty"`
 }
 
 func (ctl *Nodes) setNodeState(ctx context.Context, c *catalog.Machine, r *StateRequest) error {
@@ -32,7 +34,7 @@ func (ctl *Nodes) setNodeState(ctx context.Context, c *catalog.Machine, r *State
 		return err
 	}
 	drains := r.To == placement.Draining
-	from, reason := []placement.State{placement.Active, placement.Suspect, placement.Joining}, "its process is stopping, or has deactivated it"
+	from, reason := []placement.State{placement.Active, placement.Suspect, placement.Joining}, r.Departure.Reason()
 	switch {
 	case !drains && ctl.Peers.IsRefused(node.ID):
 		return fmt.Errorf("node %s runs a release that is too old: upgrade it first: %w", node.Name, catalog.ErrRefused)
@@ -49,6 +51,12 @@ func (ctl *Nodes) setNodeState(ctx context.Context, c *catalog.Machine, r *State
 		if _, err := ctl.Router.Propose(ctx, &catalog.SetDrain{ID: node.ID, Drained: drains}); err != nil || node.Drained() == drains {
 			return err
 		}
+	case reached(node) && node.Departure() < r.Departure:
+		_, err := ctl.Router.Propose(ctx, &catalog.SetNodeState{ID: node.ID, To: node.State, Reason: reason, IfState: []placement.State{node.State}})
+		if errors.Is(err, catalog.ErrStateMoved) {
+			return nil // the drain has ended meanwhile
+		}
+		return err
 	case reached(node):
 		return nil
 	default:

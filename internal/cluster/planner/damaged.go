@@ -33,12 +33,9 @@ func (p *Planner) replaceDamaged(d *decision) {
 		maps.DeleteFunc(p.rebuilds, func(_ ident.GroupID, r rebuild) bool { return d.Now.Sub(r.at) > 2*longestRebuildPause })
 		return
 	}
-	if d.pause != nil {
-		return
-	}
 	for _, id := range slices.Sorted(maps.Keys(d.Damaged)) {
 		g, ok := d.Catalog.GroupByID(id)
-		if !ok || d.taken[id] || d.inCooldown(g, placement.Repair) {
+		if !ok || d.taken[id] || d.paused(g) || d.inCooldown(g, placement.Repair) {
 			continue // removed, or tried a short while ago
 		}
 		damaged := d.Damaged[id]
@@ -54,7 +51,7 @@ func (p *Planner) replaceDamaged(d *decision) {
 		}
 		// A move to a target with a damaged member may never end, so it is not waited for. It has its place among the moves.
 		moving := g.Settled != g.Epoch && g.Cause.Kind != placement.Lead
-		if !moving && !d.room.take(id) {
+		if !moving && !d.takeRoom(g, placement.Damaged) {
 			continue
 		}
 		if another {

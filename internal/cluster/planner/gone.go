@@ -8,7 +8,7 @@ import (
 )
 
 // findGone decides which nodes leave the list. They have no members, so nothing is lost: a node that returns after all registers
-// again. A node that keeps nothing on disk can return only if it was cut off.
+// again. A node that keeps nothing on disk, or was leaving for good, can return only if it was cut off.
 func (d *decision) findGone() {
 	for i := range d.nodes {
 		node := &d.nodes[i]
@@ -17,7 +17,7 @@ func (d *decision) findGone() {
 			continue
 		}
 		after := d.limits.ForgetAfter
-		if node.InMemory {
+		if node.InMemory || node.Departure() == catalog.Leaving {
 			after = d.limits.PurgeAfter
 		}
 		if at := time.Unix(0, node.Since).Add(after); at.After(d.log) {

@@ -57,7 +57,7 @@ func (p *Planner) startMoves(d *decision) {
 		case hold != "":
 		case lead && membersLeft && !t.ForLoad:
 			hold = HeldAfterMembers
-		case lead && leadRoom <= 0, begins && !d.room.take(t.Group):
+		case lead && leadRoom <= 0, begins && !d.takeRoom(g, kind):
 			hold = HeldMoveLimit
 		}
 		r.Queue[kind]++
@@ -103,7 +103,7 @@ func (p *Planner) startMoves(d *decision) {
 // the loss of a node most of them move. Groups that have changed wait for the next plan.
 func (p *Planner) continuePlan(d *decision, leadRoom int) {
 	t := &p.tracker
-	if t.plan == nil || d.pause != nil || d.safetyHold != "" {
+	if t.plan == nil || (d.pause != nil || d.safetyHold != "") && len(d.departures) == 0 {
 		return
 	}
 	for ; t.next < len(t.plan.Targets); t.next++ {
@@ -116,7 +116,7 @@ func (p *Planner) continuePlan(d *decision, leadRoom int) {
 		if !ok || t.changed[g.ID] || d.taken[g.ID] || len(next.Members) == 0 || d.hold(g, next.Cause.Kind) != "" {
 			continue
 		}
-		if !lead && !d.room.take(g.ID) {
+		if !lead && !d.takeRoom(g, next.Cause.Kind) {
 			for _, later := range t.plan.Targets[t.next+1:] {
 				if later.Cause.Kind == placement.Lead || !d.room.await(later.Group) {
 					break
@@ -165,13 +165,16 @@ func (d *decision) newTarget(g *catalog.Group, t placement.Target) catalog.Targe
 
 // hold returns what keeps a group from moving now, apart from the number of moves.
 func (d *decision) hold(g *catalog.Group, kind placement.Kind) Hold {
+	departure := d.departure(g, kind)
 	switch {
-	case d.pause != nil:
+	case d.pause != nil && departure != catalog.Leaving:
 		return HeldPaused
-	case d.safetyHold != "" && !requested(kind) && !(kind == placement.Repair && d.forgot(g)):
+	case d.safetyHold != "" && departure == catalog.Unhurried && !requested(kind) && !(kind == placement.Repair && d.forgot(g)):
 		return HeldForSafety
 	case d.lacksQuorum(g):
 		return HeldNoQuorum
+	case departure != catalog.Unhurried && (g.Settled == g.Epoch || g.Cause.Kind == placement.Lead):
+		return "" // a deadline waits neither for a cooldown nor for a transfer to the preferred leader
 	case g.Settled != g.Epoch && (kind != placement.Repair || !d.hopeless(g)):
 		return HeldMoving // one change of a group at a time, unless the current one can never end
 	case d.inCooldown(g, kind):
@@ -264,7 +267,7 @@ func (d *decision) lacksQuorum(g *catalog.Group) bool {
 // onTheMove counts the groups whose target is not reached: those that get other members, and those
 // that only get another preferred leader. It does not count groups without a quorum, because they
 // cannot move before their voters are back. Those with other members are added to d.stalled. It calls each for those that count as members.
-func (d *decision) onTheMove(t *tracker, each func(ident.GroupID)) (members, leads int) {
+func (d *decision) onTheMove(t *tracker, each func(*catalog.Group)) (members, leads int) {
 	for id, g := range t.moving {
 		switch lead := g.Cause.Kind == placement.Lead; {
 		case d.lacksQuorum(g):
@@ -275,7 +278,7 @@ func (d *decision) onTheMove(t *tracker, each func(ident.GroupID)) (members, lea
 			leads++
 		default:
 			members++
-			each(id)
+			each(g)
 		}
 	}
 	return members, leads

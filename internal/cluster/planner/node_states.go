@@ -30,6 +30,9 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 		}
 		return placement.Active, "it is heard again"
 	case node.State == placement.Draining && d.Catalog.NumHosted(node.ID) == 0 && len(d.Catalog.EffectsOn(node.ID)) == 0:
+		if node.Departure() == catalog.Leaving {
+			return placement.Inactive, node.Reason
+		}
 		return placement.Inactive, "drained"
 	case node.State == placement.Suspect, (node.State == placement.Draining || node.State == placement.Joining) && !heard.Alive:
 		// A node that is lost while it drains or joins may have members too.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -92,24 +93,14 @@ func (p *pace) follow(d *decision, t *tracker) room {
 	p.places = min(max(p.places, p.least, 1), maxPlaces)
 	p.noteSizes(d)
 
-	r, batched := room{pace: p, limit: limit, any: limit, fixed: d.limits.Moves > 0}, 0
-	if d.limits.Moves == 0 {
-		r.places = int(p.places)
+	r := room{pace: p, limit: limit}
+	r.paced = pool{any: limit, places: int(p.places), atOnce: max(firstPlaces, int(p.places)/startShare), fixed: d.limits.Moves > 0}
+	r.hurried = pool{any: max(limit, new(Limits).MovesFor(len(d.nodes))), places: max(int(p.places), hurriedPlaces), atOnce: hurriedPlaces}
+	r.members, r.leads = d.onTheMove(t, func(g *catalog.Group) { r.poolFor(d.hurries(g, g.Cause.Kind)).count(p.taken[g.ID]) })
+	r.paced.lump = p.lumps.due(d.Now, r.paced.batched, p.least == firstPlaces)
+	if r.hurried.batched <= maxPlaces-lumpGroups {
+		r.hurried.lump = lumpGroups
 	}
-	r.members, r.leads = d.onTheMove(t, func(id ident.GroupID) {
-		switch places := p.taken[id]; {
-		case places == 0 || r.fixed:
-			r.any--
-		case places == noPlace:
-			batched++
-		default:
-			r.places -= places
-			r.small++
-		}
-	})
-	r.small += batched
-	r.lump = p.lumps.due(d.Now, batched, p.least == firstPlaces)
-	r.atOnce = max(firstPlaces, int(p.places)/startShare)
 	return r
 }
 
@@ -175,43 +166,74 @@ func (p *pace) noteSizes(d *decision) {
 // room is how many more moves may begin in one decision.
 type room struct {
 	*pace
-	members, leads int  // groups that were moving before the decision, see onTheMove
-	small          int  // groups that have places, or move in batches
-	limit          int  // of the groups of any size
-	any            int  // how many more of them may begin
-	places         int  // that are free
-	atOnce         int  // how many more small groups may begin, see startShare
-	lump           int  // how many more may begin that move in batches
-	awaitsLump     bool // the first group that waits is one of those
-	fixed          bool // an operator has set the limit, so small groups count like any others
-	full           bool
+	members, leads int // groups that were moving before the decision, see onTheMove
+	limit          int // of the groups of any size
+	paced, hurried pool
 	next           []ident.GroupID // groups that wait for room, in their order
 }
 
-// take reports whether a group may begin to move. After the first one that may not, no other one may: they are less urgent.
-func (r *room) take(id ident.GroupID) bool {
+// A pool has the slots for one class of moves.
+type pool struct {
+	moving     int  // groups that were moving before the decision
+	small      int  // groups that have places, or move in batches
+	batched    int  // groups that were moving in batches before the decision
+	any        int  // how many more groups of any size may begin
+	places     int  // that are free
+	atOnce     int  // how many more small groups may begin, see startShare
+	lump       int  // how many more may begin that move in batches
+	awaitsLump bool // the first group that waits is one of those
+	fixed      bool // an operator has set the limit, so small groups count like any others
+	full       bool
+}
+
+func (r *room) poolFor(hurried bool) *pool {
+	if hurried {
+		return &r.hurried
+	}
+	return &r.paced
+}
+
+// count adds a group that is moving.
+func (p *pool) count(places int) {
+	p.moving++
+	switch {
+	case places == 0 || p.fixed:
+		p.any--
+	case places == noPlace:
+		p.batched++
+		p.small++
+	default:
+		p.places -= places
+		p.small++
+	}
+}
+
+// take reports whether a group may begin to move. After the first one that may not, no other one of its pool may: they are less urgent.
+func (r *room) take(p *pool, id ident.GroupID) bool {
 	switch places := r.needs[id]; {
-	case r.full:
-	case places == noPlace && !r.fixed && (r.lump == 0 || r.small >= maxPlaces):
-		r.awaitsLump = true // among the groups of any size, it would have a batch to itself
-	case places == noPlace && !r.fixed:
+	case p.full:
+	case places == noPlace && !p.fixed && (p.lump == 0 || p.small >= maxPlaces):
+		p.awaitsLump = true // among the groups of any size, it would have a batch to itself
+	case places == noPlace && !p.fixed:
 		r.taken[id] = places
-		r.lumps.begin()
-		r.small++
-		r.lump--
+		if p == &r.paced {
+			r.lumps.begin()
+		}
+		p.small++
+		p.lump--
 		return true
-	case places > 0 && places <= r.places && r.atOnce > 0 && r.small < maxPlaces:
+	case places > 0 && !p.fixed && places <= p.places && p.atOnce > 0 && p.small < maxPlaces:
 		r.taken[id] = places
-		r.places -= places
-		r.small++
-		r.atOnce--
+		p.places -= places
+		p.small++
+		p.atOnce--
 		return true
-	case r.any > 0:
+	case p.any > 0:
 		delete(r.taken, id)
-		r.any--
+		p.any--
 		return true
 	}
-	r.full = true
+	p.full = true
 	r.await(id)
 	return false
 }
@@ -227,18 +249,22 @@ func (r *room) await(id ident.GroupID) bool {
 // finish asks for the sizes of the groups that wait, and reports the limits.
 func (r *room) finish(d *decision) {
 	d.report.Moving, d.report.Leading, d.report.MoveLimit, d.report.TransfersAtNode = r.members, r.leads, r.limit, 1
-	d.report.InBulk = r.small > 0 && len(r.next) > 0 || r.awaitsLump
-	if r.awaitsLump && r.lumps.nextAt.After(d.Now) {
+	d.report.InBulk = r.paced.small+r.hurried.small > 0 && len(r.next) > 0 || r.paced.awaitsLump || r.hurried.awaitsLump
+	d.report.Hurried, d.report.Slowed = r.hurried.moving, r.paced.full && !r.paced.fixed && r.budget < 0
+	if r.paced.awaitsLump && r.lumps.nextAt.After(d.Now) {
 		d.wakeAt(r.lumps.nextAt)
 	}
 	if !d.limits.FixedTransfers {
 		d.report.TransfersAtNode = max(1, int(r.pace.places)/firstPlaces)
 	}
-	if r.fixed {
-		return
+	if r.paced.small > 0 {
+		d.report.MoveLimit += r.paced.small + max(0, r.paced.places)
 	}
-	if r.small > 0 {
-		d.report.MoveLimit += r.small + max(0, r.places)
+	if r.hurried.moving > 0 {
+		d.report.MoveLimit += r.hurried.moving + max(0, r.hurried.places)
+	}
+	if r.paced.fixed && !r.hurried.full {
+		return
 	}
 	for _, id := range r.next[:min(len(r.next), measureAhead)] {
 		if _, known := r.needs[id]; !known {

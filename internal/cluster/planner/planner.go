@@ -40,6 +40,8 @@ type View struct {
 type Hearing struct {
 	Alive bool
 	Since time.Time // last change of Alive
+	// Silent says that the node's heartbeats have stopped, which shows a crash much sooner than gossip does.
+	Silent bool
 }
 
 // Decision is what to do now. Each part may fail: the next view shows the result.
@@ -82,6 +84,8 @@ type Planner struct {
 	pace      pace
 	progress  map[ident.GroupID]progress // of moves that are late
 	done      doneLog
+
+	unavailableSince map[ident.NodeID]time.Time // see findUnavailable
 
 	planned   bool          // the last Decide made a plan
 	plannedAt time.Time     // when the last plan was made; zero if nodes have changed since, and it is of no use any more
@@ -128,6 +132,8 @@ func (p *Planner) Decide(v View) Decision {
 	if p.began.IsZero() {
 		p.began, p.inherited = d.log, parseEndedWait(settings[endedWaitKey])
 	}
+	d.findDepartures()
+	p.findUnavailable(&d)
 	d.judgeNodes()
 	if p.planned {
 		p.planTook, p.planned = v.Took, false
@@ -137,7 +143,7 @@ func (p *Planner) Decide(v View) Decision {
 	}
 	nodesChanged := p.stability.follow(nodes, d.log)
 	d.stableFrom = p.stability.from(d.log, &limits)
-	p.tracker.follow(d.log, v.Catalog, nodes, &limits)
+	p.tracker.follow(&d)
 	if nodesChanged && p.tracker.plan == nil {
 		p.plannedAt = time.Time{}
 	}
@@ -171,6 +177,9 @@ type decision struct {
 	room       room
 	taken      map[ident.GroupID]bool // groups that already have a new target
 	stalled    map[ident.GroupID]bool // groups whose members are on the move, without a quorum
+
+	departures  departures
+	unavailable map[ident.NodeID]bool // see findUnavailable
 }
 
 // hears reports whether gossip hears a node.

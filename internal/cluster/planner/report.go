@@ -58,6 +58,7 @@ func HolderOf(c *catalog.Machine, given Limits, now time.Time, hears func(ident.
 	}
 	h.d = decision{View: View{Now: now, Catalog: c, Hearing: hearing}, limits: limits, nodes: nodes, pause: h.Pause, safetyHold: h.SafetyHold, report: new(Report),
 		log: time.Unix(0, max(now.UnixNano(), c.Time()))}
+	h.d.findDepartures()
 	return h
 }
 
@@ -89,6 +90,10 @@ type Report struct {
 	Leading           int  // groups that only change their leader
 	Left              int  // groups that move members now or still have to
 	waiting           int  // those of Left that do not move yet
+	Hurried           int  // those of Moving that leave a node with a deadline
+	Slowed            bool // fewer groups move because calls have become slow
+	// Silent are the nodes that would get members if they answered.
+	Silent []ident.NodeID
 	// Uncommitted is why the last targets could not be committed; nil if they were.
 	Uncommitted error
 	// Queue counts the groups that should change, by cause. Held counts those that may not

@@ -111,7 +111,7 @@ func (r Room) refuses(node ident.NodeID, g *catalog.Group) bool {
 // takeBackOverfilling takes back the moves to nodes that have turned out to lack room. They would keep their slots until they count as stuck, although
 // another node may have room.
 func (d *decision) takeBackOverfilling(moving map[ident.GroupID]*catalog.Group) {
-	if d.pause != nil || len(moving) == 0 || len(d.Catalog.Usage().Disks) == 0 {
+	if len(moving) == 0 || len(d.Catalog.Usage().Disks) == 0 {
 		return
 	}
 	room := RoomIn(d.Catalog)
@@ -119,7 +119,7 @@ func (d *decision) takeBackOverfilling(moving map[ident.GroupID]*catalog.Group) 
 		g := moving[id]
 		lacksRoom := func(m catalog.Member) bool { return !slices.Contains(g.Configured(), m) && room.refuses(m.Node, g) }
 		late := d.log.Sub(time.Unix(0, g.Since)) > SurveyEvery
-		if late && !d.taken[g.ID] && len(g.Configured()) > 0 && slices.ContainsFunc(g.Target, lacksRoom) && !d.lacksQuorum(g) && !d.hopeless(g) {
+		if late && !d.taken[g.ID] && !d.paused(g) && len(g.Configured()) > 0 && slices.ContainsFunc(g.Target, lacksRoom) && !d.lacksQuorum(g) && !d.hopeless(g) {
 			d.takeBack(g, noRoomCooldown<<min(g.Failures, noRoomDoublings))
 		}
 	}

@@ -52,7 +52,7 @@ func (p *Planner) takeBackStuck(d *decision) {
 		if d.taken[id] {
 			continue // a damaged member of its target is replaced, or it was taken back already
 		}
-		if d.shrinkOtherwise(g) {
+		if d.shrinkOtherwise(g) || d.redirect(g) {
 			continue
 		}
 		began := time.Unix(0, g.Since)
@@ -82,7 +82,7 @@ func (p *Planner) takeBackStuck(d *decision) {
 			}
 		}
 		// A hopeless move is not taken back here, because a plan gives it a new target.
-		if seen && !l.since.Add(stuckAfter).After(d.log) && d.pause == nil && !d.hopeless(g) {
+		if seen && !l.since.Add(stuckAfter).After(d.log) && !d.paused(g) && !d.hopeless(g) {
 			d.takeBack(g, stuckAfter<<min(g.Failures, maxDoublings))
 			continue
 		}
@@ -162,7 +162,7 @@ func (d *decision) takeBack(g *catalog.Group, cooldown time.Duration) {
 
 // planOne returns the target that placement would choose for one group if some nodes were dead.
 func (d *decision) planOne(g placement.Group, dead func(ident.NodeID) bool) (placement.Target, bool) {
-	in := placement.Input{Nodes: placementNodes(d.nodes, d.log.UnixNano(), d.limits.TrustAfter), Groups: []placement.Group{g}, Policy: d.limits.policy(d.Catalog.Usage())}
+	in := placement.Input{Nodes: d.plannedNodes(), Groups: []placement.Group{g}, Policy: d.limits.policy(d.Catalog.Usage())}
 	in.Groups[0].InCooldown = g.Usage != placement.Usage{} // one group says nothing about the balance of bytes and calls
 	d.leaveRoom(in.Nodes, &g)
 	for i := range in.Nodes {

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"iter"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -27,12 +28,14 @@ type tracker struct {
 	urgent        bool                   // some of them need other members
 	next          int                    // the first target of the plan that had to wait
 	input         placement.Input        // input of the plan, without the groups
+	departures    departures             // by which the plan is ordered
 	usage         *catalog.Usage         // of the groups in the plan
 	cooldownUntil int64                  // when the first cooldown of a group in the plan ends; 0 if there is none
 }
 
 // follow reads what changed.
-func (t *tracker) follow(now time.Time, c *catalog.Machine, nodes []catalog.Node, limits *Limits) {
+func (t *tracker) follow(d *decision) {
+	now, c := d.log, d.Catalog
 	t.done = 0
 	changed, _, index, complete := c.Changes(t.index)
 	if c != t.catalog || !complete {
@@ -59,9 +62,12 @@ func (t *tracker) follow(now time.Time, c *catalog.Machine, nodes []catalog.Node
 	t.index = index
 	usage := c.Usage()
 	t.stale, t.usage = t.stale || usage != t.usage, usage
-	in := placement.Input{Nodes: withDisks(placementNodes(nodes, now.UnixNano(), limits.TrustAfter), usage), Policy: limits.policy(usage)}
+	in := placement.Input{Nodes: withDisks(d.plannedNodes(), usage), Policy: d.limits.policy(usage)}
 	if in.Policy != t.input.Policy || !slices.Equal(in.Nodes, t.input.Nodes) && !(t.changesNothing() && onlySuspect(t.input.Nodes, in.Nodes)) {
 		t.plan, t.urgent = nil, true
+	}
+	if !maps.Equal(t.departures, d.departures) {
+		t.plan, t.urgent, t.departures = nil, true, d.departures
 	}
 	if len(t.changed) > 4*planned {
 		t.plan, t.changed, t.urgent = nil, nil, true
@@ -128,15 +134,16 @@ func (t *tracker) best(d *decision) *placement.Part {
 	if t.plan == nil {
 		t.cooldownUntil = 0
 		plan := placement.PlanPart(t.input.Nodes, placementGroups(t.catalog, d.log.UnixNano(), &t.cooldownUntil), t.input.Policy, planned, d.waits)
+		plan.Targets = d.hurriedFirst(plan.Targets)
 		t.plan = &plan
 	}
 	return t.plan
 }
 
-// waits reports whether a change of a group cannot begin now, however few others move.
+// waits reports whether a change of a group cannot begin now, however few others move, or is a drain that gives way to a departure.
 func (d *decision) waits(id ident.GroupID, kind placement.Kind) bool {
 	g, ok := d.Catalog.GroupByID(id)
-	return !ok || d.hold(g, kind) != ""
+	return !ok || d.hold(g, kind) != "" || len(d.departures) > 0 && d.departures.of(g) == catalog.Unhurried && kind == placement.Drain
 }
 
 // NextMoves returns the plan that a planner would make at the given time. With very many groups it has only the most urgent changes.

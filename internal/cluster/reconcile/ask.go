@@ -110,7 +110,7 @@ func (r *Reconciler) sizes(ctx context.Context, c *catalog.Machine, groups []ide
 			}
 		}
 	}
-	nodes := slices.DeleteFunc(append(r.Peers.Active(), r.ID), func(node ident.NodeID) bool { return on[node] == nil })
+	nodes := slices.DeleteFunc(r.answering(), func(node ident.NodeID) bool { return on[node] == nil })
 	answers := make([][]int64, len(nodes))
 	_ = r.Exec.Each(len(nodes), len(nodes), func(i int) error {
 		b, err := r.Client.AskFor(ctx, nodes[i], rpc.EncodeRequest(rpc.OpSizes, on[nodes[i]]), replicastatus.Timeout)
@@ -159,7 +159,7 @@ func (r *Reconciler) damagedHere() (out []damagedMember) {
 // damagedMembers returns the damaged members of all nodes. A node that does not answer is asked again next time.
 func (r *Reconciler) damagedMembers(ctx context.Context) map[ident.GroupID][]catalog.Member {
 	found := make(map[ident.GroupID][]catalog.Member)
-	askAll(ctx, r, append(r.Peers.Active(), r.ID), []byte{byte(rpc.OpDamaged)}, func(node ident.NodeID, damaged []damagedMember) {
+	askAll(ctx, r, r.answering(), []byte{byte(rpc.OpDamaged)}, func(node ident.NodeID, damaged []damagedMember) {
 		for _, m := range damaged {
 			found[m.Group] = append(found[m.Group], catalog.Member{ID: m.Member, Node: node})
 		}

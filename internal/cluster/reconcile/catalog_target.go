@@ -58,6 +58,15 @@ func catalogTarget(c *catalog.Machine, s *consensus.Status, hears func(ident.Nod
 		}
 		candidates = append(candidates, placement.Node{ID: node.ID, Zone: node.Zone, Weight: node.Weight, State: state})
 	}
+	for i := range candidates {
+		// A node that leaves for good does not stay as a third voter, unless its successor is still catching up.
+		if node, _ := c.Node(candidates[i].ID); node.State == placement.Inactive && node.Departure() == catalog.Leaving {
+			candidates[i].State = placement.Dead
+			if t.provisional && hears(node.ID) {
+				candidates[i].State = placement.Draining
+			}
+		}
+	}
 	var voting []ident.NodeID
 	for _, v := range s.Config.Voters {
 		voting = append(voting, ident.NodeID(v.Node))

@@ -196,13 +196,23 @@ func (r *Reconciler) hearing(c *catalog.Machine) map[ident.NodeID]planner.Hearin
 	}
 	for _, m := range r.Peers.Gossip.Members() {
 		if _, starting := out[m.Node]; !starting {
-			out[m.Node] = planner.Hearing{Alive: m.Alive, Since: m.Since}
+			out[m.Node] = planner.Hearing{Alive: m.Alive, Since: m.Since, Silent: r.isSilent(m.Node)}
 		}
 	}
 	self := out[r.ID]
 	self.Alive = true
 	out[r.ID] = self
 	return out
+}
+
+// isSilent reports whether the heartbeats of another node have stopped, and not only on its link to this one.
+func (r *Reconciler) isSilent(id ident.NodeID) bool {
+	return id != r.ID && r.Health.IsGone(id) && !r.Health.Links().Vouches(id)
+}
+
+// answering returns this node and the active nodes that are not silent. Asking a silent one would hold up the planner until a timeout.
+func (r *Reconciler) answering() []ident.NodeID {
+	return append(slices.DeleteFunc(r.Peers.Active(), r.isSilent), r.ID)
 }
 
 // lag asks the leaders of groups how far behind their new members are. Leaders that do not answer are left out.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -36,11 +37,13 @@ type Drainer struct {
 	Nodes     *control.Nodes
 	Bootstrap *bootstrap.Bootstrap
 	Questions api.Answers
+
+	left atomic.Bool // ForGood has succeeded
 }
 
 // While drains the node until that is done or look returns an error. It calls look at least twice a second, with
 // the progress and whether that has changed.
-func (d *Drainer) While(ctx context.Context, look func(p view.DrainProgress, changed bool) error) error {
+func (d *Drainer) While(ctx context.Context, how catalog.Departure, look func(p view.DrainProgress, changed bool) error) error {
 	if _, hosted := d.Directory.Info(d.Catalog.Group()); !hosted {
 		return nil // the node was never active
 	}
@@ -52,10 +55,7 @@ func (d *Drainer) While(ctx context.Context, look func(p view.DrainProgress, cha
 	case !listed:
 		return d.Bootstrap.Left(ctx)
 	case !drained:
-		if err := d.Nodes.SetState(ctx, control.StateRequest{Node: d.ID.String(), To: placement.Draining}); err != nil {
-			return err
-		}
-		if err := d.Peers.Gossip.UpdateMeta(func(m *gossip.Meta) { m.State = gossip.StateDraining }); err != nil {
+		if err := d.announce(ctx, how); err != nil {
 			return err
 		}
 	}
@@ -80,6 +80,14 @@ func (d *Drainer) While(ctx context.Context, look func(p view.DrainProgress, cha
 			return fmt.Errorf("fleet: drain node %s: %d members and %d leaders are still here, the drain goes on: %w", d.Name, p.Members, p.Leaders, err)
 		}
 	}
+}
+
+// announce tells the catalog and gossip that this node drains.
+func (d *Drainer) announce(ctx context.Context, how catalog.Departure) error {
+	if err := d.Nodes.SetState(ctx, control.StateRequest{Node: d.ID.String(), To: placement.Draining, Departure: how}); err != nil {
+		return err
+	}
+	return d.Peers.Gossip.UpdateMeta(func(m *gossip.Meta) { m.State = gossip.StateDraining })
 }
 
 // listedState returns whether the catalog lists this node, and whether it lists the node as inactive. After a restart,
@@ -155,7 +163,7 @@ func (d *Drainer) ForStop(ctx context.Context, progress func(view.DrainProgress)
 		d.Log.Info("members stay here and resume with the node: no other node is active")
 		return nil
 	}
-	err := d.While(ctx, look)
+	err := d.While(ctx, catalog.Stopping, look)
 	var stalled errStalled
 	if errors.As(err, &stalled) {
 		d.Log.Warn("members stay here and resume with the node", "members", last.Members, "leaders", last.Leaders, "reason", stalled.why)

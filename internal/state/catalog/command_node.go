@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -86,6 +87,8 @@ func (r *RegisterNode) apply(m *Machine, at moment) (func(*coder), error) {
 	case next.Drained():
 		if !leaves {
 			next.State, next.Since, next.Reason, next.Forgotten = placement.Draining, at.time, ReasonDrained, false
+		} else if next.Departure() != Unhurried && feature.Departures.In(feature.Version(at.rules)) {
+			next.Reason = ReasonDrained // the departure was that of an earlier process
 		}
 	case leaves, next.State == placement.Dead:
 		// The node registers, so it is alive and wants to take part.

@@ -35,6 +35,22 @@ type held struct {
 	before    int // the same before the last change
 	changed   since
 	began     map[ident.GroupID]beginning // start of each move
+	departed  map[departure]since         // when the catalog last showed each departure
+}
+
+// A departure says that a node drains itself with a deadline.
+type departure struct {
+	node ident.NodeID
+	how  catalog.Departure
+}
+
+// departs reports whether the planner may have seen such a departure of one of a group's nodes.
+func (l *catalogModel) departs(g *catalog.Group, how catalog.Departure, log int64) bool {
+	return slices.ContainsFunc(slices.Concat(g.Target, g.Configured()), func(m catalog.Member) bool {
+		node, _ := l.machine.Node(m.Node)
+		last := l.held.departed[departure{m.Node, how}]
+		return node.Departure() == how || last.holds && !last.longer(l.f.onItsWay(), l.f.now, log)
+	})
 }
 
 // beginning is when a move was decided, and by which entry of the log.
@@ -95,6 +111,12 @@ func (l *catalogModel) settingsDecided(log int64) {
 	_, paused := settings[pauseKey]
 	h.paused.mark(paused, f.now, log)
 	nodes := l.machine.Nodes()
+	if h.departed == nil {
+		h.departed = make(map[departure]since)
+	}
+	for i := range nodes {
+		h.departed[departure{nodes[i].ID, nodes[i].Departure()}] = since{true, f.now, log}
+	}
 	percent, err := strconv.Atoi(settings[limitKey+"safety_hold_percent"])
 	if err != nil {
 		percent = 20
@@ -203,9 +225,11 @@ func (l *catalogModel) begun(was, g *catalog.Group, log int64) {
 	f.result.Checked++
 	most := f.onItsWay()
 	switch {
+	case l.departs(was, catalog.Leaving, log):
+		return // no pause, hold or limit applies to a node that leaves for good
 	case h.paused.longer(most, f.now, log):
 		f.violate(Limited, "group %d gets the target %v (%+v), moves are paused since %.3f s", g.ID, g.Target, g.Cause, float64(h.paused.now)/1e9)
-	case h.safety.longer(holdLag, f.now, log) && holdable(g) && !l.forgot(was):
+	case h.safety.longer(holdLag, f.now, log) && holdable(g) && !l.forgot(was) && !l.departs(was, catalog.Stopping, log):
 		f.violate(Limited, "group %d gets the target %v (%+v), too many nodes are gone since %.3f s", g.ID, g.Target, g.Cause, float64(h.safety.now)/1e9)
 	}
 	if kind == placement.Lead {
