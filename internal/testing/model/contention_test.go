@@ -50,9 +50,10 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	for seed, theme := range map[uint64]string{
-		1:   "lookups", // the records of a long function expire between the passes of its check
-		620: "relays",  // a node hears of a new object only with the next heartbeat
-		779: "",        // commands that must step aside keep taking keys from the winner
+		1:         "lookups", // the records of a long function expire between the passes of its check
+		620:       "relays",  // a node hears of a new object only with the next heartbeat
+		779:       "",        // commands that must step aside keep taking keys from the winner
+		752678468: "",        // the object that was called last is checked first, and loses its record
 	} {
 		if f := functions.NewProgress(sim.Functions(nil), theme).Try(seed); !f.Passing() {
 			t.Error(f)

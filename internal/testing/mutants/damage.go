@@ -33,7 +33,7 @@ var damageMutants = []Mutant{
 	},
 	{
 		Name: "move-waits-for-a-damaged-member", Hazard: 139, File: "internal/cluster/planner/damaged.go", Level: ByTest,
-		Old: "if !moving && !d.room.take(id) {", New: "if moving || !d.room.take(id) {",
+		Old: "if !moving && !d.takeRoom(g, placement.Damaged) {", New: "if moving || !d.takeRoom(g, placement.Damaged) {",
 		Why:      "about one in forty simulated fleets with damage has it in the target of a move",
 		CaughtBy: "./internal/cluster/planner -run ^TestHazard139_",
 	},

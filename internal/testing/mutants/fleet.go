@@ -165,17 +165,17 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "pause-is-passed-over", Hazard: 47, File: "internal/cluster/planner/moves.go", Level: ByFleets,
-		Old: "case d.pause != nil:\n\t\treturn HeldPaused", New: "case false:\n\t\treturn HeldPaused",
+		Old: "case d.pause != nil && departure != catalog.Leaving:\n\t\treturn HeldPaused", New: "case false:\n\t\treturn HeldPaused",
 		CaughtBy: "./internal/cluster/planner -run ^TestAPauseHoldsEverything",
 	},
 	{
 		Name: "more-moves-than-the-limit", Hazard: 47, File: "internal/cluster/planner/moves.go", Level: ByFleets,
-		Old: "begins && !d.room.take(t.Group):", New: "begins && false:",
+		Old: "begins && !d.takeRoom(g, kind):", New: "begins && false:",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard47_MovesKeep -fleetseeds=30",
 	},
 	{
 		Name: "small-groups-exceed-the-operators-limit", Hazard: 200, File: "internal/cluster/planner/pace.go", Level: ByTest,
-		Old: "if d.limits.Moves == 0 {\n\t\tr.places", New: "if true {\n\t\tr.places",
+		Old: "case places > 0 && !p.fixed && ", New: "case places > 0 && ",
 		Why:      "the planner must know sizes from before the limit was set",
 		CaughtBy: "./internal/cluster/planner -run ^TestHazard200_",
 	},
@@ -204,7 +204,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "safety-hold-holds-no-move", Hazard: 47, File: "internal/cluster/planner/moves.go", Level: ByFleets,
-		Old: "case d.safetyHold != \"\" && !requested(kind) && ", New: "case d.safetyHold == \"never\" && ",
+		Old: "case d.safetyHold != \"\" && departure == catalog.Unhurried && !requested(kind) && ", New: "case d.safetyHold == \"never\" && ",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard47_TheSafetyHold -fleetseeds=150",
 	},
 	{
@@ -268,7 +268,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "shrinking-group-waits-for-a-dead-node", Hazard: 150, File: "internal/cluster/planner/stuck.go", Level: ByTest,
-		Old: "if d.shrinkOtherwise(g) {", New: "if false {",
+		Old: "if d.shrinkOtherwise(g) ||", New: "if false ||",
 		Why:      "the group serves meanwhile, and shrinks when the node is back or replaced",
 		CaughtBy: "./internal/cluster/planner -run ^TestHazard150_",
 	},
