@@ -15,6 +15,8 @@ import (
 const (
 	// hurriedPlaces is the least number of places for hurried moves. More would only lengthen the queues in which calls wait.
 	hurriedPlaces = 256
+	// hurriedBatched is how many hurried groups move in batches at a time. If their batches fail, they all move one by one.
+	hurriedBatched = 3 * lumpGroups
 	// hurriedTrust limits Limits.TrustAfter while a node leaves for good. Even a node that has just restarted is safer than that one.
 	hurriedTrust = 2 * time.Second
 )

@@ -98,7 +98,7 @@ func (p *pace) follow(d *decision, t *tracker) room {
 	r.hurried = pool{any: max(limit, new(Limits).MovesFor(len(d.nodes))), places: max(int(p.places), hurriedPlaces), atOnce: hurriedPlaces}
 	r.members, r.leads = d.onTheMove(t, func(g *catalog.Group) { r.poolFor(d.hurries(g, g.Cause.Kind)).count(p.taken[g.ID]) })
 	r.paced.lump = p.lumps.due(d.Now, r.paced.batched, p.least == firstPlaces)
-	if r.hurried.batched <= maxPlaces-lumpGroups {
+	if r.hurried.batched <= hurriedBatched-lumpGroups {
 		r.hurried.lump = lumpGroups
 	}
 	return r

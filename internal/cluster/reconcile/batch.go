@@ -54,7 +54,7 @@ func (b *batch) keep(goesOn func(*ledGroup) bool) {
 	b.moving = slices.DeleteFunc(b.moving, func(l *ledGroup) bool { return !goesOn(l) })
 }
 
-// hold holds the members here and on the nodes of the targets. A group goes on only if all of them are held.
+// hold holds the members here and on the other nodes, see batchMembers. A group goes on only if all of them are held.
 func (b *batch) hold(ctx context.Context) {
 	// As in advance, the target must be newer than the configuration that it changes. The catalog may not answer for seconds, so nothing is held yet.
 	configs := make(map[ident.GroupID]uint64, len(b.taken))
@@ -74,12 +74,16 @@ func (b *batch) hold(ctx context.Context) {
 	b.held = b.Lifecycle.Hold(ctx, b.ID, own)
 	wanted, missing := make(map[ident.NodeID][]store.Key), make(map[ident.GroupID]int, len(own))
 	for _, id := range b.held.Groups() {
+		g := records[id]
+		members := b.batchMembers(g)
+		if members == nil {
+			continue
+		}
 		if info, _ := b.Directory.Info(id); info.ConfigIndex != configs[id] {
 			continue
 		}
-		g := records[id]
 		b.moving = append(b.moving, &ledGroup{id: id, of: b.catalog, name: g.Name, record: g, target: targetOf(g)})
-		for _, m := range g.Target {
+		for _, m := range members {
 			if m.Node != b.ID {
 				wanted[m.Node] = append(wanted[m.Node], store.Key{Group: id, Member: m.ID})
 				missing[id]++

@@ -75,7 +75,7 @@ func (r *Reconciler) movesInBatch(id ident.GroupID) bool {
 			return false
 		}
 		g, exists := c.GroupByID(id)
-		return exists && r.fitsBatch(g) && suffice(g, &info, r.ID)
+		return exists && r.fitsBatch(g) && mayDrive(g, &info, r.ID) && r.batchMembers(g) != nil
 	})
 }
 
@@ -92,16 +92,29 @@ func (r *Reconciler) joinsBatches(node ident.NodeID) bool {
 		r.Peers.Hears(node) && !r.Health.IsGone(node) && !r.Health.Slow(node) && !r.Health.DiskFull(node)
 }
 
-// suffice reports whether the member here and those that stay are a majority of a group. No other member takes part in a batch.
-func suffice(g *catalog.Group, here *engine.Info, self ident.NodeID) bool {
-	own, present := catalog.Member{ID: here.Member, Node: self}, 0
+// mayDrive reports whether the member here votes in a group, and is not replaced by another member on this node.
+func mayDrive(g *catalog.Group, here *engine.Info, self ident.NodeID) bool {
+	own := catalog.Member{ID: here.Member, Node: self}
+	next, stays := catalog.MemberOn(g.Target, self)
+	return slices.Contains(g.Configured(), own) && (!stays || next == own)
+}
+
+// batchMembers returns the members that a batch needs beside the one here: those of the target, and as many of those that leave as a
+// majority of the present voters takes. It returns nil if too few of them can take part.
+func (r *Reconciler) batchMembers(g *catalog.Group) []catalog.Member {
+	lacking := len(g.Configured())/2 + 1
+	var leaving []catalog.Member
 	for _, m := range g.Configured() {
-		if m == own || slices.Contains(g.Target, m) {
-			present++
+		if m.Node == r.ID || slices.Contains(g.Target, m) {
+			lacking--
+		} else if _, replaced := catalog.MemberOn(g.Target, m.Node); !replaced && r.joinsBatches(m.Node) {
+			leaving = append(leaving, m)
 		}
 	}
-	next, stays := catalog.MemberOn(g.Target, self)
-	return 2*present > len(g.Configured()) && slices.Contains(g.Configured(), own) && (!stays || next == own)
+	if lacking > len(leaving) {
+		return nil
+	}
+	return slices.Concat(g.Target, leaving[:max(lacking, 0)])
 }
 
 // runBatches moves one batch at a time. So the more groups move, the larger the batches become.

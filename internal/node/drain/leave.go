@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// leaveRetry is the pause between two steps of a leave.
+	// leaveRetry is the shortest pause between two steps of a leave.
 	leaveRetry = 100 * time.Millisecond
 	// leaveStepTimeout limits one step, so that the log and the final error have a recent reason.
 	leaveStepTimeout = 5 * time.Second
@@ -47,7 +47,7 @@ func (d *Drainer) ForGood(ctx context.Context, progress func(view.DrainProgress)
 			warned = now
 			d.Log.Warn("the node has not left yet; keep its data directory if it is stopped now", "reason", missing)
 		}
-		if !d.Exec.Sleep(ctx, leaveRetry) && ctx.Err() != nil {
+		if !d.Exec.Sleep(ctx, l.pause()) && ctx.Err() != nil {
 			return fmt.Errorf("%w: %v", context.Cause(ctx), missing)
 		}
 	}
@@ -59,6 +59,14 @@ type leave struct {
 	*Drainer
 	progress func(view.DrainProgress)
 	reported *view.DrainProgress
+}
+
+// pause returns how long to wait before the next step. Finding the progress takes more work the more replicas are left.
+func (l *leave) pause() time.Duration {
+	if l.reported == nil {
+		return leaveRetry
+	}
+	return min(leaveRetry+time.Duration(l.reported.Members)*time.Millisecond, time.Second)
 }
 
 // step does what is possible now, and returns why the node has not left yet. It starts from the catalog every time, because the fleet
