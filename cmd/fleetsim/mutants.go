@@ -29,12 +29,13 @@ type attempt struct {
 }
 
 const (
-	levelGroup  = "group"  // seeds of groups
-	levelFleet  = "fleet"  // seeds of whole fleets
-	levelSpace  = "space"  // seeds of fleets on small volumes
-	levelCore   = "core"   // random schedules of the protocol alone
-	levelSearch = "search" // every schedule within a scope
-	levelTest   = "test"   // a test that was written for it
+	levelGroup    = "group"    // seeds of groups
+	levelFleet    = "fleet"    // seeds of whole fleets
+	levelSpace    = "space"    // seeds of fleets on small volumes
+	levelPlatform = "platform" // seeds of fleets whose machines are replaced
+	levelCore     = "core"     // random schedules of the protocol alone
+	levelSearch   = "search"   // every schedule within a scope
+	levelTest     = "test"     // a test that was written for it
 )
 
 // trials returns the bugs to be found.
@@ -48,6 +49,8 @@ func trials(only string) []*trial {
 			t.attempt = []attempt{{levelFleet, []string{"--level", "fleet"}}}
 		case mutants.BySpace:
 			t.attempt = []attempt{{levelSpace, []string{"--level", levelSpace}}}
+		case mutants.ByPlatform:
+			t.attempt = []attempt{{levelPlatform, []string{"--level", levelPlatform}}}
 		case mutants.ByCore:
 			t.attempt = []attempt{{level: levelCore}}
 		case mutants.BySearch:
@@ -168,7 +171,7 @@ func tryAll(ctx context.Context, s *settings, g *plantedBuild, all []*trial, std
 
 // speedRank is the sort key of a trial: the kinds that take longest come first.
 func (t *trial) speedRank() int {
-	return slices.Index([]string{levelFleet, levelSpace, levelTest, levelSearch, levelGroup, levelCore}, t.attempt[0].level)
+	return slices.Index([]string{levelFleet, levelSpace, levelPlatform, levelTest, levelSearch, levelGroup, levelCore}, t.attempt[0].level)
 }
 
 // run makes one attempt after another until one finds the bug.

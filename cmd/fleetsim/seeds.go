@@ -25,6 +25,8 @@ func (s *settings) planFor(i uint64) sim.Plan {
 	switch {
 	case s.level == levelSpace:
 		return sim.SpacePlan(s.first + i)
+	case s.level == levelPlatform:
+		return sim.PlatformPlan(s.first + i)
 	case s.level == "fleet":
 		return s.plan(sim.Fleets, s.first+i)
 	case s.level == "all" && i%eachFleet == eachFleet-1:
@@ -98,7 +100,7 @@ func runMany(ctx context.Context, s *settings, stderr io.Writer) (report, bool) 
 					if replay == "" {
 						replay = s.replay(p)
 					}
-					if !panicked && !p.Space { // shrinking would panic again, and the seed decides all of a run of disk space
+					if !panicked && !p.Space && !p.Platform { // shrinking would panic again, and the seed decides all of these runs
 						failing = append(failing, p)
 					}
 					fmt.Fprintf(stderr, "\nseed %d: %v\nreplay: %s\n", p.Seed, result.Violation, s.replay(p))
@@ -183,8 +185,8 @@ func program() string {
 // replay returns the command that runs a plan again.
 func (s *settings) replay(p sim.Plan) string {
 	c := program()
-	if p.Space {
-		return fmt.Sprintf("%s --level space --seed %d", c, p.Seed)
+	if p.Space || p.Platform {
+		return fmt.Sprintf("%s --level %s --seed %d", c, s.level, p.Seed)
 	}
 	if p.Level == sim.Fleets {
 		c += " --level fleet"

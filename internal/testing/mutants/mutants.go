@@ -42,13 +42,14 @@ type Level uint8
 
 // The levels.
 const (
-	BySeeds  Level = iota // seeds of groups in the simulator
-	ByFleets              // seeds of whole fleets
-	ByCore                // random schedules of the protocol alone, of package consensus
-	BySearch              // the search of all that can happen within a scope
-	ByTest                // the test that CaughtBy names, and nothing else
-	ByModel               // generated applications, of package internal/testing/model
-	BySpace               // seeds of fleets on volumes that fill up
+	BySeeds    Level = iota // seeds of groups in the simulator
+	ByFleets                // seeds of whole fleets
+	ByCore                  // random schedules of the protocol alone, of package consensus
+	BySearch                // the search of all that can happen within a scope
+	ByTest                  // the test that CaughtBy names, and nothing else
+	ByModel                 // generated applications, of package internal/testing/model
+	BySpace                 // seeds of fleets on volumes that fill up
+	ByPlatform              // seeds of fleets whose machines are replaced
 )
 
 // Mutant is a planted bug.

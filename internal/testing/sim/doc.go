@@ -12,7 +12,8 @@
 //     fleet_*.go are for this level.
 //
 // Runs of disk space are fleets with tables on small volumes. They have episodes and invariants of
-// their own (space.go, space_check.go).
+// their own (space.go, space_check.go). So do runs on a platform, which replaces the machines of a
+// fleet (platform.go, platform_check.go).
 //
 // # Checks
 //

@@ -262,6 +262,9 @@ func (f *fleetRun) add(m *machine, n *name) {
 		opts = append(opts, fleet.WithPlacement(f.drawPlacement()))
 	}
 	t, replicas := f.types(m.node)[h.ordinal], pick(f.random, 1, 3, 3, 3, mostReplicas)
+	if f.plan.Platform {
+		replicas = min(replicas, f.plan.members) // otherwise the fleet could never shrink to that many nodes
+	}
 	if !restores && !f.plan.recovers && !f.awaitsRestore() && f.chance(40) {
 		f.addUnused(m, n, replicas, t, opts)
 		return

@@ -22,6 +22,7 @@ type fleetGossip struct {
 	sought []string        // addresses to try as well
 	list   []gossip.Member // what Members returns; nil when something changed
 	closed bool
+	began  int64
 }
 
 // sight is what a node knows of another.
@@ -34,7 +35,7 @@ type sight struct {
 }
 
 func newFleetGossip(m *machine, c gossip.Config) *fleetGossip {
-	g := &fleetGossip{m: m, config: c, self: c.Meta, said: []gossip.Meta{c.Meta}, seen: make(map[ident.NodeID]*sight)}
+	g := &fleetGossip{m: m, began: m.f.now, config: c, self: c.Meta, said: []gossip.Meta{c.Meta}, seen: make(map[ident.NodeID]*sight)}
 	g.next(0)
 	return g
 }
@@ -104,7 +105,7 @@ func (g *fleetGossip) knows(o *machine) bool {
 	if s := g.seen[o.node.id]; s != nil && s.member.Addr == addr {
 		return true
 	}
-	return slices.Contains(g.config.Join, addr) || slices.Contains(g.sought, addr)
+	return slices.Contains(g.joinAddrs(), addr) || slices.Contains(g.sought, addr)
 }
 
 // linked reports whether two nodes reach each other in both directions.
@@ -209,8 +210,8 @@ func (g *fleetGossip) Seek(addrs []string) { g.sought = slices.Clone(addrs) }
 // Seeds implements peers.Gossip.
 func (g *fleetGossip) Seeds() []gossip.Seed {
 	seeds := make([]gossip.Seed, len(g.config.Join))
-	for i, addr := range g.config.Join {
-		seeds[i].Addr = addr
+	for i, addr := range g.joinAddrs() {
+		seeds[i].Addr = g.config.Join[i]
 		for _, m := range g.Members() {
 			if m.Alive && m.Addr == addr {
 				seeds[i].Node = m.Node

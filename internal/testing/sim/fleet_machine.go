@@ -44,6 +44,8 @@ type machine struct {
 	gossip  *fleetGossip
 	ending  bool // it is shutting down
 	tasks   []*task
+
+	cancelActivation func() // nil before the first one
 }
 
 func (f *fleetRun) newMachine(n *node) *machine {
@@ -92,6 +94,8 @@ func (m *machine) config() fleet.Config {
 		c.Logger = slog.New(logTo{m.f, slog.NewTextHandler(p.Log, &slog.HandlerOptions{Level: slog.LevelDebug})})
 	}
 	switch {
+	case p.Platform:
+		m.f.platform.adapt(m, &c)
 	case p.founders > 0:
 		for i := range p.founders {
 			c.Join = append(c.Join, gossipAddr(i, 0))
@@ -109,7 +113,7 @@ func (m *machine) config() fleet.Config {
 // begin opens the node in a new process.
 func (f *fleetRun) begin(n *node) error {
 	m := f.machineOf(n)
-	m.api, m.wire, m.gossip, m.ending = nil, nil, nil, false
+	m.api, m.wire, m.gossip, m.ending, m.cancelActivation = nil, nil, nil, false, nil
 	p := n.process
 	p.Go(func() {
 		api, err := fleet.OpenWith(context.Background(), m.config(), m.parts(p))
@@ -136,6 +140,7 @@ func (f *fleetRun) begin(n *node) error {
 func (m *machine) activate(x scheduler.Exec, api *fleet.Node) {
 	for {
 		ctx, cancel := scheduler.WithTimeout(context.Background(), x, 20*time.Second)
+		m.cancelActivation = cancel
 		err := api.Activate(ctx, m.zone)
 		cancel()
 		m.f.logf("node %d activates: %v", m.node.id, err)
@@ -144,6 +149,9 @@ func (m *machine) activate(x scheduler.Exec, api *fleet.Node) {
 		}
 		m.f.result.Counts["not activated yet"]++
 		_ = scheduler.Sleep(context.Background(), x, time.Second)
+		if m.inactive && m.f.plan.Platform {
+			return // the process has had its SIGTERM
+		}
 	}
 }
 

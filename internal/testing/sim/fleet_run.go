@@ -31,8 +31,9 @@ type fleetRun struct {
 	balancing balancing
 	rivals    rivals
 	watchers  []*watcher
-	rooms     *rooms   // nil in most runs
-	tellers   *tellers // likewise
+	rooms     *rooms       // nil in most runs
+	tellers   *tellers     // likewise
+	platform  *platformRun // likewise
 
 	program   func(*node) []group.Type // in place of the run's own types, see Model
 	couriers  couriers
@@ -60,13 +61,14 @@ func (f *fleetRun) nameOf(text string) *name {
 }
 
 func (f *fleetRun) allNames() []*name {
-	if f.tellers != nil { // such a run has no rooms
-		return slices.Concat(f.names, f.tellers.names)
+	all := f.names
+	if f.tellers != nil {
+		all = slices.Concat(all, f.tellers.names)
 	}
-	if f.rooms == nil {
-		return f.names
+	if f.rooms != nil {
+		all = slices.Concat(all, f.rooms.names)
 	}
-	return slices.Concat(f.names, f.rooms.names)
+	return all
 }
 
 // newFleet makes the world one of whole nodes.

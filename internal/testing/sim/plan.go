@@ -32,6 +32,8 @@ type Plan struct {
 	Size Size
 	// Space marks a run of disk space, see SpacePlan.
 	Space bool
+	// Platform marks a run on a platform, see PlatformPlan.
+	Platform bool
 
 	members, loops int
 	config         group.Config
@@ -57,7 +59,7 @@ type Plan struct {
 	round                   time.Duration // between two rounds of gossip
 	purgeAfter, settle      time.Duration
 	callTimeout, lateJoiner time.Duration
-	rarely                  time.Duration // added to the pauses of callRarely; no seed draws it
+	rarely                  time.Duration // added to the pauses of callRarely; NewPlan does not draw it
 	rooms                   bool          // there are groups that are created on first use
 	bank                    bool          // there are transactions and messages
 	functions               bool          // some of these transactions are functions

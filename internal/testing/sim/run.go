@@ -32,6 +32,8 @@ func Run(p Plan) Result {
 	switch {
 	case p.Space:
 		w.runSpace()
+	case p.Platform:
+		w.runPlatform()
 	case p.Level == Fleets:
 		w.newFleet()
 		w.run()

@@ -49,6 +49,10 @@ const (
 	StepsBack    Invariant = "only a node that is slower than its peers leads nothing, until it is well"
 	Operated     Invariant = "what an operator has done holds"
 	Erased       Invariant = "a complete erase leaves nothing old on any disk"
+	Replaced     Invariant = "machines come and go without an operator"
+	Drains       Invariant = "a node that stops hands over its replicas if it has time and room"
+	Released     Invariant = "a node that has left is neither listed nor needed"
+	Serves       Invariant = "only a fault fails a call through a ready node"
 	Replays      Invariant = "a plan gives one run"
 )
 
