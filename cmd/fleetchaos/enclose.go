@@ -18,14 +18,17 @@ const inside = "FLEETCHAOS_INSIDE"
 
 func enclosed() bool { return os.Getenv(inside) != "" }
 
-// enclose runs this program again in its namespaces and returns its exit status.
-func enclose() (status int, err error) {
+// enclose runs this program again in its namespaces and returns its exit status. With offline, it also gets a network namespace.
+func enclose(args []string, offline bool) (status int, err error) {
 	runtime.LockOSThread() // the system kills the child when the thread that started it ends
 	defer runtime.UnlockOSThread()
-	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
+	cmd := exec.Command("/proc/self/exe", args...)
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	if offline {
+		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWNET
+	}
 	if os.Getuid() != 0 {
 		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}

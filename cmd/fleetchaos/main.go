@@ -10,6 +10,7 @@
 //	fleetchaos --groups 10000     with so many more groups, which are called at random
 //	fleetchaos --round-trip 70ms  with the zones in different regions
 //	fleetchaos --soak --for 90m   a light, steady load with few faults, which fails if anything keeps growing
+//	fleetchaos --platform         replace every machine of a fleet ten times under load, as an autoscaler does
 //
 // It needs root, or user namespaces, and /dev/net/tun. It changes nothing on the machine: its namespaces and volumes disappear with its
 // process, however that ends.
@@ -35,6 +36,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftfleet/raftfleet/internal/daemon/cli"
+	"github.com/raftfleet/raftfleet/internal/testing/harness"
+	"github.com/raftfleet/raftfleet/internal/testing/platform"
 )
 
 type settings struct {
@@ -47,6 +50,11 @@ type settings struct {
 	dir       string
 	soak      bool
 	roundTrip time.Duration // between zones
+
+	platform bool
+	rounds   int
+	grace    time.Duration
+	fleetd   string
 }
 
 func main() {
@@ -70,7 +78,15 @@ func execute(args []string, out, errs io.Writer) int {
 		return 2
 	}
 	if !enclosed() {
-		status, err := enclose()
+		if s.platform && s.fleetd == "" { // here, because the build may need the network
+			defer harness.RemoveBuilt()
+			if s.fleetd, err = harness.Build(); err != nil {
+				fmt.Fprintf(errs, "fleetchaos: %v\nrun it within the module, or give --fleetd\n", err)
+				return 2
+			}
+			args = append([]string{"--fleetd", s.fleetd}, args...)
+		}
+		status, err := enclose(args, s.platform)
 		if err != nil {
 			fmt.Fprintln(errs, "fleetchaos:", err)
 		}
@@ -79,7 +95,11 @@ func execute(args []string, out, errs io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal ends the run, and the report is printed. A second one ends the process.
 	context.AfterFunc(ctx, stop)
-	r, err := run(ctx, s, errs)
+	mode := run
+	if s.platform {
+		mode = runPlatform
+	}
+	r, err := mode(ctx, s, errs)
 	if err != nil {
 		fmt.Fprintln(errs, "fleetchaos:", err)
 		return 2
@@ -109,6 +129,10 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 	f.IntVar(&s.groups, "groups", 0, "how many more groups clients call at random")
 	f.DurationVar(&s.roundTrip, "round-trip", 0, "steady round trip between zones, such as 70ms")
 	f.BoolVar(&s.soak, "soak", false, fmt.Sprintf("run a steady mix of all features with a fault every few minutes, and fail if anything keeps growing; --rate defaults to %d", soakRate))
+	f.BoolVar(&s.platform, "platform", false, fmt.Sprintf("replace the machines of a fleet of fleetd processes, with one crash; --groups defaults to %d, and --rate to %d", platformObjects, platformRate))
+	f.IntVar(&s.rounds, "rounds", 10, "with --platform: how many times every machine is replaced")
+	f.DurationVar(&s.grace, "grace", 2*time.Minute, "with --platform: the time between SIGTERM and SIGKILL")
+	f.StringVar(&s.fleetd, "fleetd", "", "with --platform: the path of fleetd (default: build it)")
 	f.BoolVar(&s.json, "json", false, "report as JSON")
 	f.StringVar(&s.dir, "dir", "", "folder for the logs of the nodes (default: a temporary one, which is removed if all checks pass)")
 	switch err := f.Parse(args); {
@@ -126,6 +150,14 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 		return nil, fmt.Errorf("--groups is %d: give 0 to %d", s.groups, maxCrowd)
 	case s.roundTrip < 0 || s.roundTrip > maxRoundTrip:
 		return nil, fmt.Errorf("--round-trip is %s: give 0s to %s", s.roundTrip, maxRoundTrip)
+	case s.platform && slices.ContainsFunc([]string{"for", "faults", "round-trip", "soak"}, f.Changed):
+		return nil, errors.New("--for, --faults, --round-trip and --soak do not work with --platform; --rounds sets the length of its run")
+	case !s.platform && slices.ContainsFunc([]string{"rounds", "grace", "fleetd"}, f.Changed):
+		return nil, errors.New("--rounds, --grace and --fleetd need --platform")
+	case s.rounds < 1:
+		return nil, fmt.Errorf("--rounds is %d: give at least 1", s.rounds)
+	case s.grace <= platform.StopMargin:
+		return nil, fmt.Errorf("--grace is %s: give more than %s, which a node keeps for its exit", s.grace, platform.StopMargin)
 	case s.soak && s.groups > 0:
 		return nil, errors.New("--groups does not work with --soak, which creates its own objects")
 	case s.soak && f.Changed("rate") && s.rate < leastSoakRate:
@@ -141,6 +173,12 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 	}
 	if s.soak && !f.Changed("rate") {
 		s.rate = soakRate
+	}
+	if s.platform && !f.Changed("rate") {
+		s.rate = platformRate
+	}
+	if s.platform && s.groups == 0 {
+		s.groups = platformObjects
 	}
 	if !f.Changed("seed") {
 		s.seed = rand.Uint64N(1 << 32)

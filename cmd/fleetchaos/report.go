@@ -18,7 +18,7 @@ const outage = 500 * time.Millisecond
 // combined is the kind of outages during two faults.
 const combined = "two at once"
 
-// report is the result of a run. All fields are always present in JSON, except logs and those of a soak.
+// report is the result of a run. All fields are always present in JSON, except logs and those of a soak or a platform.
 type report struct {
 	Seed       uint64  `json:"seed"`
 	Seconds    float64 `json:"seconds"`
@@ -36,6 +36,7 @@ type report struct {
 	Probes     probes             `json:"probes"`
 	Outcomes   []outcomes         `json:"outcomes,omitempty"` // of a soak
 	Series     []*timeSeries      `json:"series,omitempty"`   // likewise
+	Platform   *platformReport    `json:"platform,omitempty"`
 	Violations []violation        `json:"violations"`
 	Logs       string             `json:"logs,omitempty"` // folder with the logs of the nodes
 }
@@ -132,9 +133,12 @@ func (r *report) print(w io.Writer) {
 	if p := r.Probes; p.Count > 0 {
 		fmt.Fprintf(w, "%d calls while a link was dead: %d were slow, %d may be, and the slowest took %.2f s\n", p.Count, p.Slow, p.allowed(), p.Slowest)
 	}
-	if r.Outcomes == nil {
+	switch {
+	case r.Platform != nil:
+		r.Platform.print(w)
+	case r.Outcomes == nil:
 		r.printOutages(w, faults)
-	} else {
+	default:
 		r.printSoak(w)
 	}
 	if len(r.Violations) == 0 {
