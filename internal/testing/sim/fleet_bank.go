@@ -100,7 +100,7 @@ func (t *tellers) draw() *bank.Call { return t.bank.NewCall(t.f.random, fmt.Spri
 // later makes a call after a pause, unless the run heals by then.
 func (t *tellers) later(call func() *bank.Call, then func()) {
 	f := t.f
-	f.after(time.Duration(f.about(f.plan.think+50*time.Millisecond)), func() {
+	f.after(time.Duration(f.about(f.plan.think+f.plan.leisure+50*time.Millisecond)), func() {
 		if !f.healing {
 			f.open++
 			t.try(call(), then)

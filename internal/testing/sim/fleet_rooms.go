@@ -149,7 +149,7 @@ func (r *rooms) open() {
 }
 
 func (r *rooms) later() {
-	r.f.after(r.f.pause()+time.Duration(r.f.about(300*time.Millisecond)), func() {
+	r.f.after(r.f.pause()+time.Duration(r.f.about(300*time.Millisecond+r.f.plan.leisure)), func() {
 		m := r.f.anyServing()
 		switch {
 		case r.f.healing:

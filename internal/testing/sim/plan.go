@@ -60,6 +60,7 @@ type Plan struct {
 	purgeAfter, settle      time.Duration
 	callTimeout, lateJoiner time.Duration
 	rarely                  time.Duration // added to the pauses of callRarely; NewPlan does not draw it
+	leisure                 time.Duration // likewise for the visitors of rooms and the tellers of the bank
 	rooms                   bool          // there are groups that are created on first use
 	bank                    bool          // there are transactions and messages
 	functions               bool          // some of these transactions are functions

@@ -19,6 +19,7 @@ type platformRun struct {
 	driver    *platform.Platform
 	instances []*instance // by the number of their machines, from 1
 	dns       joinNames
+	ttl       time.Duration // of their records
 
 	runbook    bool  // nodes have FleetName, and all but the first ones have JoinOnly
 	reuseNames bool  // a node is named after its address
@@ -38,7 +39,7 @@ func PlatformPlan(seed uint64) Plan {
 	p.purgeAfter, p.callTimeout, p.settle = time.Minute, 10*time.Second, pick(r, time.Second, 5*time.Second)
 	p.rooms, p.bank = r.IntN(3) > 0, r.IntN(3) > 0
 	p.functions, p.rowsOnDisk, p.copyRate = p.bank && r.IntN(2) == 0, p.bank && r.IntN(3) > 0, 0
-	p.rarely, p.members = 5*time.Second, pick(r, 3, 3, 3, 3, mostReplicas)
+	p.rarely, p.leisure, p.members = 5*time.Second, 1500*time.Millisecond, pick(r, 3, 3, 3, 3, mostReplicas)
 	return p
 }
 
@@ -48,6 +49,9 @@ func (w *world) runPlatform() {
 		Min: w.plan.members, Max: pick(w.random, w.plan.members+1, 6, 9), Zones: w.plan.zones,
 		Grace: pick(w.random, time.Minute, 2*time.Minute), Leaves: w.chance(80), ReuseAddresses: w.chance(60),
 	}, w.chance(70))
+	if r.ttl = pick(r.random, 0, shortTTL); r.runbook && r.ttl > 0 {
+		r.ttl = longTTL
+	}
 	for i := 0; i < 4 && r.failure == nil; i++ {
 		r.wait(pick(r.random, 0, time.Second, 8*time.Second))
 		r.complicate()
@@ -178,7 +182,7 @@ func (r *platformRun) describeMachines() (s string) {
 		if in.stop != nil {
 			s += fmt.Sprintf("; SIGTERM at %.3f s, %+v, error: %v", float64(in.stop.began)/1e9, in.stop.progress, in.stop.err)
 		} else if in.serves() {
-			s += fmt.Sprintf("; readiness: %v", in.api.Ready())
+			s += fmt.Sprintf("; readiness: %v", in.unready)
 		}
 	}
 	return s

@@ -66,6 +66,9 @@ func (r *platformRun) checkExit(in *instance, timedOut bool) {
 	case !r.driver.Leaves:
 		r.checkQuorums(in, timedOut)
 	case err == nil:
+		if r.now-in.stop.began > int64(12*time.Second) { // longer than an ordinary stop waits
+			r.result.Counts["leaves that took over 12 s"]++
+		}
 		r.checkUnlisted(in)
 		if r.voting(n) != nil {
 			r.violate(Released, "node %d reports that it has left%s", n.id, r.describeNeed(n))
@@ -74,6 +77,8 @@ func (r *platformRun) checkExit(in *instance, timedOut bool) {
 		r.result.Counts["errors of Close on a full disk"]++
 	case !timedOut || !errors.Is(err, fleet.ErrStillNeeded):
 		r.violate(Drains, "node %d gives up its leave, timed out=%v: %v", n.id, timedOut, err)
+	default:
+		r.result.Counts["leaves that timed out"]++
 	}
 }
 

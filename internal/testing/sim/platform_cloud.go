@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	fleetview "github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/testing/platform"
 )
 
@@ -17,6 +19,8 @@ type instance struct {
 	*machine
 	spec *platform.Machine
 	stop *plannedStop // of the last process; nil before its SIGTERM
+
+	unready error // the result of the last readiness probe
 }
 
 // A plannedStop is a call of Shutdown.
@@ -34,7 +38,9 @@ func (r *platformRun) instanceOf(m *platform.Machine) *instance { return r.insta
 // adapt gives the configuration of a node the settings for the platform.
 func (r *platformRun) adapt(m *machine, c *fleet.Config) {
 	c.Join, c.LeaveOnShutdown = joinList[:], r.driver.Leaves
-	//JOIN
+	if r.runbook {
+		c.FleetName, c.JoinOnly = "simulated", slices.Index(r.all, m) >= r.driver.Min
+	}
 }
 
 // Now and the following methods implement platform.Cloud.
@@ -64,11 +70,26 @@ func (r *platformRun) Start(spec *platform.Machine) {
 	in.node.disk.hasRoom()
 	in.node.start()
 	in.node.away = true // only the platform restarts it
+	in.probeReadiness()
+}
+
+// probeReadiness keeps in.unready up to date until the process gets its SIGTERM.
+func (in *instance) probeReadiness() {
+	in.unready = errors.New("it is opening")
+	p := in.node.process
+	p.Go(func() {
+		for in.stop == nil {
+			if in.api != nil {
+				in.unready = in.api.Ready()
+			}
+			_ = scheduler.Sleep(context.Background(), p, probe) // the context never ends
+		}
+	})
 }
 
 func (r *platformRun) Ready(m *platform.Machine) bool {
 	in := r.instanceOf(m)
-	return in.serves() && in.api.Ready() == nil
+	return in.serves() && in.unready == nil
 }
 
 // Terminate does what fleetd does at a signal. Clients go on calling the node while it drains.
@@ -102,7 +123,16 @@ func (r *platformRun) Kill(m *platform.Machine) {
 	n := r.instanceOf(m).node
 	r.logf("platform: SIGKILL to node %d", n.id)
 	r.faultAt, r.hinderedAt = r.now, r.now
+	if slices.ContainsFunc(r.catalog.machine.AllGroups(), n.receives) {
+		r.result.Counts["receivers of a move that crashed"]++
+	}
 	n.crash()
+}
+
+// receives reports whether a group is moving to the node, which has nothing of it yet.
+func (n *node) receives(g *catalog.Group) bool {
+	m, wanted := catalog.MemberOn(g.Target, n.id)
+	return wanted && n.w.groupOf(g.ID).logOf(m.ID) == nil && !slices.Contains(g.Configured(), m)
 }
 
 func (r *platformRun) Exited(m *platform.Machine) (exited, success bool) {
@@ -129,11 +159,11 @@ func (r *platformRun) Discard(m *platform.Machine) {
 
 func (r *platformRun) Publish(addresses [platform.JoinNames]int) {
 	r.logf("platform: the join names point at the addresses %v", addresses)
-	r.dns = joinNames{current: addresses, cached: r.dns.current, changed: r.now}
-	if r.runbook && r.chance(30) { // without JoinOnly, new machines would found a fleet meanwhile
-		r.dns.expires = r.now + int64(10*time.Second)
-	}
+	r.dns = joinNames{current: addresses, cached: r.dns.current, changed: r.now, expires: r.now + int64(r.ttl)}
 }
+
+// With shortTTL, a fleet finds new machines before they found another one. With longTTL, only JoinOnly prevents that.
+const shortTTL, longTTL = 7 * time.Second, 15 * time.Second
 
 var joinList = [platform.JoinNames]string{"a.fleet.test:7946", "b.fleet.test:7946", "c.fleet.test:7946"}
 

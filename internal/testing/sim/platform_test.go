@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/platform"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
+)
+
+func TestFleetsHoldOnAPlatform(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	for seed := range tuning.Runs[uint64](2, 20) {
+		hold(t, PlatformPlan(9+seed))
+	}
+}
+
+// Each scenario is a small fleet that repeats one step until the wanted event has happened.
+func TestHazard390_APlatformReplacesMachines(t *testing.T) {
+	blueGreen := platform.Step{Action: platform.BlueGreen, EarlyDNS: true}
+	for _, c := range []struct {
+		name, wanted            string
+		step                    platform.Step
+		ttl                     time.Duration
+		paused, stays, defaults bool
+	}{
+		{name: "pause", wanted: "leaves", step: blueGreen, paused: true},
+		{name: "stale DNS", wanted: "leaves", step: blueGreen, ttl: longTTL},
+		{name: "defaults", wanted: "leaves", step: blueGreen, ttl: shortTTL, defaults: true},
+		{name: "ordinary stop", wanted: "disks discarded without a leave", step: blueGreen, stays: true},
+		{name: "reclaim", wanted: "leaves that took over 12 s", step: platform.Step{Action: platform.Reclaim}},
+		{name: "short grace", wanted: "leaves that timed out", step: platform.Step{Action: platform.BlueGreen, ShortGrace: 100 * time.Millisecond}},
+		{name: "crash", wanted: "receivers of a move that crashed", step: platform.Step{Action: platform.BlueGreen, Crash: true, LoseDisks: true}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if !c.paused {
+				integration.Only(t)
+			}
+			t.Parallel()
+			p := PlatformPlan(3)
+			p.Size, p.members, p.rooms, p.bank, p.think = Size{Groups: 4}, 3, false, false, time.Second
+			config := platform.Config{Min: 3, Zones: 3, Grace: time.Minute, Leaves: !c.stays, ReuseAddresses: true}
+			r := newWorld(p).newPlatformRun(config, !c.defaults)
+			r.ttl = c.ttl
+			if c.paused {
+				r.pauseBalancing()
+			}
+			happened := func() bool { return r.result.Counts[c.wanted] > 0 || r.driver.Counts[c.wanted] > 0 }
+			for i := 0; i < 40 && r.failure == nil && !happened(); i++ {
+				r.awaitRepairs()
+				r.take(c.step)
+			}
+			r.resume()
+			r.finish()
+			if r.failure != nil {
+				t.Fatal(r.failure)
+			}
+			if !happened() {
+				t.Errorf("there were no %s: %v", c.wanted, r.result.Counts)
+			}
+		})
+	}
+}
