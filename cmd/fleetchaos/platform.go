@@ -120,6 +120,7 @@ func (r *platformRun) replaceMachines(ctx context.Context, p *platform.Platform,
 				pause(ctx, stepPause)
 			}
 			step := platform.Step{Action: action, EarlyDNS: random.IntN(2) == 0, Crash: round == crashIn && action != platform.ScaleOut, LoseDisks: true}
+			step.CrashAfter = time.Duration(random.Int64N(int64(2 * time.Second)))
 			r.progress(fmt.Sprintf("round %d: %s", round+1, action))
 			began := time.Now()
 			err := p.Run(step)

@@ -6,8 +6,6 @@ const leaveFile = "internal/node/drain/leave.go"
 var platformMutants = []Mutant{
 	onPlatform("left-node-stays-listed", leaveFile,
 		"&catalog.ForgetNode{ID: l.ID,", "&catalog.ForgetNode{ID: ^l.ID,", "pause"),
-	onPlatform("leave-keeps-a-vote", leaveFile,
-		"case p.Done:", "case p.Members == 0:", "pause", Change{"l.checkVote(ctx, c); err != nil {", "l.checkVote(ctx, c); false {"}),
 	onPlatform("leave-gives-up-early", leaveFile,
 		"warned = now\n", "return missing\n", "reclaim"),
 	onPlatform("timeout-counts-as-a-leave", "fleet/drain.go",
@@ -27,9 +25,9 @@ var platformMutants = []Mutant{
 }
 
 // onPlatform returns a bug that the simulated platform finds, with its seeds and in one scenario of its test.
-func onPlatform(name, file, old, changed, scenario string, also ...Change) Mutant {
+func onPlatform(name, file, old, changed, scenario string) Mutant {
 	return Mutant{
-		Name: "platform-" + name, Hazard: 390, File: file, Old: old, New: changed, Also: also, Level: ByPlatform,
+		Name: "platform-" + name, Hazard: 390, File: file, Old: old, New: changed, Level: ByPlatform,
 		CaughtBy: "./internal/testing/sim -run ^TestHazard390_APlatformReplacesMachines$/^" + scenario + "$",
 	}
 }

@@ -22,7 +22,8 @@ const (
 type Step struct {
 	Action     Action
 	EarlyDNS   bool          // the join names point at new machines before those start; otherwise only when the old ones are gone
-	Crash      bool          // a random machine crashes at about the time of the first SIGTERM
+	Crash      bool          // a random machine crashes
+	CrashAfter time.Duration // this long after the first SIGTERM, or after the starts of ScaleOut
 	LoseDisks  bool          // a machine that crashes or fails to leave loses its disk, if that is expendable
 	ShortGrace time.Duration // replaces Config.Grace in the first attempt to stop each machine, unless it is 0
 }
@@ -78,6 +79,6 @@ func (p *Platform) replace(old ...*Machine) {
 func (p *Platform) scheduleCrash() {
 	if p.step.Crash {
 		p.step.Crash = false
-		p.crashAt = p.cloud.Now() + max(0, p.between(-time.Second, 2*time.Second))
+		p.crashAt = p.cloud.Now() + p.step.CrashAfter
 	}
 }

@@ -210,7 +210,8 @@ func (f *fleetRun) unnamedGroup(g *groupModel) {
 	if f.rooms != nil {
 		f.rooms.gone(g.name)
 	}
-	if f.tellers != nil && slices.Contains(f.tellers.names, n) {
+	// On a platform, no operator removes groups. An account goes away only if the transaction that created it was aborted.
+	if f.tellers != nil && !f.plan.Platform && slices.Contains(f.tellers.names, n) {
 		f.tellers.void = true
 	}
 }

@@ -30,7 +30,9 @@ func (f *fleetRun) heal() {
 	f.scrubRot()
 	f.keepActive()
 	f.forgetLost()
-	f.removeHopeless()
+	if !f.plan.Platform {
+		f.removeHopeless()
+	}
 	f.resumeBalance()
 	limit := 60*time.Second + 3*f.plan.purgeAfter + 10*f.plan.settle
 	if f.rooms != nil {

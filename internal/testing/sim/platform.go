@@ -78,6 +78,7 @@ func (w *world) newPlatformRun(c platform.Config, runbook bool) *platformRun {
 
 func (r *platformRun) drawStep() platform.Step {
 	s := platform.Step{EarlyDNS: r.chance(50), Crash: r.chance(30), LoseDisks: r.chance(60)}
+	s.CrashAfter = time.Duration(r.about(pick(r.random, 0, 200*time.Millisecond, time.Second)))
 	s.Action = pick(r.random, platform.BlueGreen, platform.BlueGreen, platform.Surge, platform.ScaleOut, platform.Reclaim, platform.Abort)
 	if len(r.machines) > 6 || len(r.machines) > r.driver.Min && r.chance(60) { // large fleets are slow to simulate
 		s.Action = platform.ScaleIn

@@ -123,10 +123,12 @@ func (r *platformRun) Kill(m *platform.Machine) {
 	n := r.instanceOf(m).node
 	r.logf("platform: SIGKILL to node %d", n.id)
 	r.faultAt, r.hinderedAt = r.now, r.now
-	if slices.ContainsFunc(r.catalog.machine.AllGroups(), n.receives) {
-		r.result.Counts["receivers of a move that crashed"]++
-	}
 	n.crash()
+	r.after(time.Second, func() {
+		if slices.ContainsFunc(r.catalog.machine.AllGroups(), n.receives) {
+			r.result.Counts["receivers of a move that crashed"]++
+		}
+	})
 }
 
 // receives reports whether a group is moving to the node, which has nothing of it yet.

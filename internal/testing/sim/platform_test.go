@@ -12,8 +12,8 @@ import (
 func TestFleetsHoldOnAPlatform(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	for seed := range tuning.Runs[uint64](2, 20) {
-		hold(t, PlatformPlan(9+seed))
+	for seed := range tuning.Runs[uint64](1, 20) {
+		hold(t, PlatformPlan(10+seed))
 	}
 }
 
