@@ -54,7 +54,35 @@ func (n adminNode) Note(e view.Event) { n.events.Add(e) }
 // A node whose disk is full, that is slow, or that reaches some nodes only through others, stays ready: it passes calls on.
 // A node that only calls groups, and so was never activated, is ready while it hears an active node.
 // A node that an operator has drained is ready again once Activate has returned, as after a restart, so that rolling updates go on.
-func (n *Node) Ready() error {
+func (n *Node) Ready() error { return n.health(false) }
+
+// CaughtUp returns nil if the node is healthy and its replicas have caught up since it started, so that a deploy may stop
+// the next node. The admin API serves it as /caughtupz. Use it as the readiness probe where readiness decides which
+// process may stop, as in Kubernetes.
+//
+// It returns the errors of [Node.Ready], except that a draining or drained node passes. It also returns an error until
+// each of the node's replicas has been within 250 entries of its leader, and while groups without redundancy wait for a
+// replica on this node. Until then, a call asks all nodes, at most once a second and for at most 4 s. Later calls are as
+// cheap as Ready and ignore lag, unless one of them finds the node unhealthy, after which it must catch up again.
+func (n *Node) CaughtUp(ctx context.Context) error {
+	if err := n.Opening(); err != nil {
+		return err
+	}
+	if err := n.health(true); err != nil {
+		n.inspector.FellBehind()
+		return err
+	}
+	if n.onlyCalls() {
+		return nil
+	}
+	if err := n.inspector.CaughtUp(ctx); err != nil {
+		return fmt.Errorf("fleet: node %s has not caught up: %w", n.cfg.Name, err)
+	}
+	return nil
+}
+
+// health makes the checks that Ready and CaughtUp share.
+func (n *Node) health(allowDrain bool) error {
 	if err := n.Live(); err != nil {
 		return err
 	}
@@ -79,7 +107,11 @@ func (n *Node) Ready() error {
 	if !n.inspector.ReachesCatalog() {
 		return errors.New("fleet: the catalog has no leader, or this node is cut off from it")
 	}
-	if me, ok := c.Node(n.id); !ok || (me.State != placement.Active && me.State != placement.Suspect && !n.bootstrap.ActivatedDrained(&me)) {
+	me, ok := c.Node(n.id)
+	if ok && allowDrain && (me.State == placement.Draining || me.State == placement.Inactive) {
+		return nil
+	}
+	if !ok || (me.State != placement.Active && me.State != placement.Suspect && !n.bootstrap.ActivatedDrained(&me)) {
 		return fmt.Errorf("fleet: node %s is %s", n.cfg.Name, me.State)
 	}
 	return nil

@@ -19,8 +19,8 @@
 //   - [Open] followed by [Node.Activate] does the same in two steps. A node that is never activated hosts no groups, but
 //     can call them. For a process that only calls, package [github.com/raftfleet/raftfleet/fleet/client] is lighter.
 //   - [Node.Reload] and [Node.ReloadFrom] replace tokens, gossip keys and certificates while the node runs.
-//   - [Node.Ready], [Node.Live] and [Node.Opening] answer health checks. [Node.Done] and [Node.Err] report that the node
-//     has stopped.
+//   - [Node.Ready], [Node.CaughtUp], [Node.Live] and [Node.Opening] answer health checks. [Node.Done] and [Node.Err]
+//     report that the node has stopped.
 //   - [Node.Name], [Node.ID], [Node.GossipAddr], [Node.ListenAddr] and [Node.AdminAddr] identify the node.
 //
 // # Stop a node

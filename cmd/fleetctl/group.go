@@ -159,7 +159,11 @@ func (a *app) printMembers(members []view.Member) error {
 		case m.Unresponsive:
 			state = "unresponsive"
 		}
-		g.add(m.Node, m.Zone, m.MemberID, m.Role, m.Applied, m.Lag, state, cmp.Or(m.Failed, copyProgress(m.Copy)))
+		applied, lag := fmt.Sprint(m.Applied), fmt.Sprint(m.Lag)
+		if m.LagUnknown && a.outTerminal { // scripts expect numbers
+			applied, lag = "unknown", "unknown"
+		}
+		g.add(m.Node, m.Zone, m.MemberID, m.Role, applied, lag, state, cmp.Or(m.Failed, copyProgress(m.Copy)))
 	}
 	return a.printGrid(g)
 }
@@ -208,6 +212,9 @@ func (a *app) printGroup(s view.GroupStatus) error {
 	}
 	facts.add("type", s.Type)
 	facts.add("replicas", s.Replicas)
+	if s.AtRisk {
+		facts.add("at risk", "one failure away from losing its majority")
+	}
 	addPlacement(facts, s.Require, s.PreferLeader)
 	if s.Unused {
 		facts.add("state", "not used yet: it gets its members with its first command")

@@ -71,6 +71,9 @@ func (a *app) printStatus(s view.Status) error {
 		facts.add("ended, lingering", s.GroupsLingering)
 	}
 	facts.add("without leader", s.GroupsWithoutLeader)
+	if s.GroupsAtRisk > 0 { // an older node does not report them, so 0 could be wrong
+		facts.add("at risk", plural(s.GroupsAtRisk, "group")+", one failure away from losing the majority")
+	}
 	facts.add("members", s.Members)
 	facts.add("moves in flight", s.MovesInFlight)
 	facts.add("catalog leader", cmp.Or(s.Catalog.Leader, "no leader"))

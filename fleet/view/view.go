@@ -34,6 +34,9 @@ type Status struct {
 	MovesInFlight       int           `json:"moves_in_flight"`
 	Catalog             Catalog       `json:"catalog"`
 	Problems            []Problem     `json:"problems"`
+	// GroupsAtRisk counts the groups that are one failure away from losing their majority, because replicas are down, have
+	// failed or are missing. It leaves out groups that have no majority, and those that ask for fewer than three replicas.
+	GroupsAtRisk int `json:"groups_at_risk"`
 	// ClusterVersion numbers the formats and rules that the fleet uses. It rises once all nodes run a release that knows newer ones, and
 	// from then on no node can go back to an older release. It is 0 if the node that answers does not know it.
 	ClusterVersion int `json:"cluster_version"`
@@ -200,6 +203,8 @@ type Group struct {
 	// Require are the labels that nodes need to get a member. PreferLeader are those that the leader's node should have.
 	Require      map[string]string `json:"require,omitempty"`
 	PreferLeader map[string]string `json:"prefer_leader,omitempty"`
+	// AtRisk is like [GroupStatus.AtRisk], but does not consider replicas that have failed on a running node.
+	AtRisk bool `json:"at_risk,omitempty" msgpack:",omitempty"`
 	// Load is set only if the request has asked for it, and the group's leader has answered.
 	Load *Load `json:"load,omitempty" msgpack:",omitempty"`
 }
@@ -229,6 +234,8 @@ type GroupStatus struct {
 	// Require are the labels that nodes need to get a member. PreferLeader are those that the leader's node should have.
 	Require      map[string]string `json:"require,omitempty"`
 	PreferLeader map[string]string `json:"prefer_leader,omitempty"`
+	// AtRisk says that the group is one failure away from losing its majority. See [Status.GroupsAtRisk].
+	AtRisk bool `json:"at_risk,omitempty" msgpack:",omitempty"`
 }
 
 // Load is how much work a group has, and how large it is.
@@ -326,6 +333,9 @@ type Member struct {
 	Receiving    bool           `json:"receiving,omitempty" msgpack:",omitempty"` // it gets the group's state, or waits for its turn. A new member is Unresponsive until then
 	Copy         *Copy          `json:"copy,omitempty" msgpack:",omitempty"`      // the progress of receiving a large state
 	Failed       string         `json:"failed,omitempty"`                         // why the member was stopped, if it was
+	// LagUnknown says that the group does not know how far the replica got, for example because it fell asleep while the
+	// replica was down. Applied and Lag then assume the worst: that it has no entries.
+	LagUnknown bool `json:"lag_unknown,omitempty" msgpack:",omitempty"`
 }
 
 // ProblemStarting is the Kind of the problem that a node has just started and does not know the others yet. It ends within

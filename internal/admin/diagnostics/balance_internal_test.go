@@ -103,14 +103,14 @@ func TestNoEndIsForetoldWhileNothingMayMove(t *testing.T) {
 }
 
 // catalogOf returns a catalog after the given commands. All have the log time of one hour.
-func catalogOf(t *testing.T, commands ...catalog.Command) *catalog.Machine {
+func catalogOf(t testing.TB, commands ...catalog.Command) *catalog.Machine {
 	t.Helper()
 	c := catalog.New()
 	applyTo(t, c, commands...)
 	return c
 }
 
-func applyTo(t *testing.T, c *catalog.Machine, commands ...catalog.Command) {
+func applyTo(t testing.TB, c *catalog.Machine, commands ...catalog.Command) {
 	t.Helper()
 	for _, command := range commands {
 		b, err := catalog.Encode(command)

@@ -58,6 +58,10 @@ func (in *Inspector) groupStatus(ctx context.Context, c *catalog.Machine, about 
 	r, leads := in.Members.AskLeader(ctx, g)
 	in.fillStatus(&v, c, ns, r)
 	in.addFailed(ctx, g.ID, &v, r)
+	v.AtRisk = atRisk(g, in.Peers.Hears)
+	if leads {
+		v.AtRisk = wantsRedundancy(g) && votersAtRisk(v.Members)
+	}
 	if leads && hasMajority(g, in.Peers.Hears) {
 		v.Pending = in.pending(ctx, g, r.Leader)
 	} else if v.Leader = ""; len(in.ledByNobody(ctx, []*catalog.Group{g})) == 0 {
@@ -118,6 +122,7 @@ func (in *Inspector) catalogStatus(ctx context.Context, c *catalog.Machine) (vie
 			v.Replicas++
 		}
 	}
+	v.AtRisk = v.Replicas >= redundantReplicas && votersAtRisk(v.Members)
 	return v, nil
 }
 
@@ -127,9 +132,14 @@ func (in *Inspector) fillStatus(v *view.GroupStatus, c *catalog.Machine, ns cata
 	v.Load = view.Load(r.Load)
 	for _, m := range r.Members {
 		node, _ := c.Node(m.Node)
+		unknown := !r.KnowsProgress(m, in.Peers.Hears(m.Node))
+		if unknown {
+			m.Applied, m.Lag = 0, m.Applied+m.Lag
+		}
 		v.Members = append(v.Members, view.Member{
 			Node: ns.Of(m.Node), Zone: node.Zone, MemberID: m.ID, Role: m.Role, Applied: m.Applied, Lag: m.Lag, Receiving: m.Receiving, Copy: viewCopy(m.Copy),
 			Unresponsive: m.Unresponsive || !in.Peers.Hears(m.Node), // the leader of a group that sleeps asks nobody
+			LagUnknown:   unknown,
 		})
 	}
 }
@@ -173,6 +183,7 @@ func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about a
 			Name: g.Name, GroupID: g.ID, Type: g.Type, Replicas: g.Replicas,
 			Leader: ns.Of(leaders[g.ID].Leader), ElectsWhenCalled: leaders[g.ID].Elects, Members: ns.All(g.Configured()), Target: ns.All(g.Target),
 			Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), Unused: g.Unused(), Load: loads[g.ID],
+			AtRisk: atRisk(g, in.Peers.Hears),
 		}
 	}
 	return out, nil

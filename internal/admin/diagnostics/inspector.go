@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
@@ -86,6 +87,8 @@ type Inspector struct {
 	Planning scheduler.Lock
 
 	minorities minorities
+	risks      riskCounter
+	catchUp    atomic.Pointer[catchUp]
 	leftMu     sync.Mutex
 	left       map[ident.NodeID]leftOver
 }

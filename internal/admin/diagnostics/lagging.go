@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -45,10 +46,21 @@ func laggingVoters(s *consensus.Status) lagging {
 	return out
 }
 
+// maxSleepersReported limits the sleeping groups that Lagging reports for each lagging node.
+const maxSleepersReported = 1000
+
 // Lagging answers rpc.OpLagging: the lagging voters of the groups that this node leads and that have a voter on the
-// given node.
+// given node. It adds the sleeping groups that have yet to update any node that is back.
 func (in *Inspector) Lagging(ctx context.Context, with ident.NodeID) map[ident.GroupID]lagging {
 	all := make(map[ident.GroupID]lagging)
+	for node, groups := range in.Directory.SleepingBehind(maxSleepersReported) { // first, because they are waking up
+		for _, g := range groups {
+			if all[g] == nil {
+				all[g] = make(lagging)
+			}
+			all[g][node] = 0
+		}
+	}
 	for _, info := range in.Directory.LeadingIf(isAwake) {
 		s, err := in.Directory.Status(ctx, info.Group)
 		if err != nil || s.Core.Role != consensus.Leader {
@@ -67,12 +79,20 @@ func (in *Inspector) Lagging(ctx context.Context, with ident.NodeID) map[ident.G
 
 // lagging asks all nodes for the lagging voters of groups that have a voter on the given node.
 func (in *Inspector) lagging(ctx context.Context, with ident.NodeID) map[ident.GroupID]lagging {
-	all := make(map[ident.GroupID]lagging)
-	request := rpc.AppendGroup(nil, rpc.OpLagging, ident.GroupID(with), nil)
-	askAll(ctx, in, request, func() map[ident.GroupID]lagging { return in.Lagging(ctx, with) }, func(_ ident.NodeID, led map[ident.GroupID]lagging, err error) {
-		if err == nil { // leaders reports the nodes that do not answer
-			maps.Copy(all, led)
-		}
-	})
+	all, _ := in.askLagging(ctx, with, replicastatus.Timeout) // leaders reports the nodes that do not answer
 	return all
+}
+
+// askLagging is like lagging, and also counts the nodes that do not answer in time.
+func (in *Inspector) askLagging(ctx context.Context, with ident.NodeID, timeout time.Duration) (all map[ident.GroupID]lagging, silent int) {
+	all = in.Lagging(ctx, with)
+	request := rpc.AppendGroup(nil, rpc.OpLagging, ident.GroupID(with), nil)
+	rpc.AskAll(ctx, in.Client, in.Peers.Active(), request, timeout, func(_ ident.NodeID, led map[ident.GroupID]lagging, err error) {
+		if err != nil {
+			silent++
+			return
+		}
+		maps.Copy(all, led)
+	})
+	return all, silent
 }

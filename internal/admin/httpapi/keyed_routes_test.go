@@ -14,7 +14,7 @@ func TestNoRouteIgnoresAKey(t *testing.T) {
 		method, path, _ := strings.Cut(strings.NewReplacer("{name}", "orders", "{node}", "a", "{op}", "add", "{type}", "counter").Replace(route), " ")
 		body, before := "1", len(n.Called())
 		switch path {
-		case "/livez", "/readyz":
+		case "/livez", "/readyz", "/caughtupz":
 			continue
 		case "/v1/transactions":
 			body = steps

@@ -55,10 +55,12 @@ type Node interface {
 	Note(view.Event)
 
 	// Opening returns nil when the node has started. Before that, it returns the reason
-	// why the node answers only Live and Ready.
+	// why the node answers only health checks.
 	Opening() error
 	// Ready returns why the node should get no new work, or nil if it can.
 	Ready() error
+	// CaughtUp returns why no other node should be stopped yet, or nil.
+	CaughtUp(ctx context.Context) error
 	// Live returns why the process should be restarted, or nil if it need not be.
 	Live() error
 }

@@ -111,6 +111,7 @@ var descriptions = []description{
 	{"GET /v1/events", []string{"after", "wait"}, "what happened, as this node saw it", nil, reflect.TypeFor[[]view.Event]()},
 	{routeOpenAPI, []string{"type"}, "this description, or only the operations of a type", nil, nil},
 	{"GET /livez", nil, "whether the process is healthy; needs no token", nil, reflect.TypeFor[health]()},
+	{"GET /caughtupz", nil, "whether the node is healthy and has caught up since its start; needs no token", nil, reflect.TypeFor[health]()},
 	{"GET /readyz", nil, "whether the node should get work; needs no token", nil, reflect.TypeFor[health]()},
 	{"GET /metrics", nil, "metrics for Prometheus, as text", nil, nil},
 }

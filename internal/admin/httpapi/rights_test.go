@@ -17,7 +17,7 @@ import (
 
 // What a route does decides who may use it. A new route counts as a change, or with GET as a look at the fleet, until it is listed here.
 var routeKinds = map[string]*regexp.Regexp{
-	"open":    regexp.MustCompile(`^GET /(livez|readyz)$`),
+	"open":    regexp.MustCompile(`^GET /(livez|readyz|caughtupz)$`),
 	"names":   regexp.MustCompile(`^GET /v1/(names|types|openapi.json)$`),
 	"query":   regexp.MustCompile(`/(query|watch)/\{op\}$|/follow/\{stream\}$`),
 	"command": regexp.MustCompile(`/call/\{op\}$|^POST /v1/(transactions|calls)$`),

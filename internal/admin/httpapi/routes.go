@@ -109,6 +109,7 @@ func (s *Server) paths() map[string]*path {
 	add("GET /v1/events", s.events).noTimeout = true
 	add("GET /livez", s.live).open = true
 	add("GET /readyz", s.ready).open = true
+	add("GET /caughtupz", s.caughtUp).open = true
 	add("GET /metrics", s.showMetrics)
 	add("GET /{$}", s.console).open = true
 	add("GET /console/{file}", s.console).open = true

@@ -166,6 +166,19 @@ func (r *Report) Elects() ident.NodeID {
 	return 0
 }
 
+// KnowsProgress reports whether Applied and Lag of one of the report's members are meaningful. Only a leader tracks the
+// others, and when it falls asleep, it only remembers which of them lack entries. heard says whether the member's node is up.
+func (r *Report) KnowsProgress(m Member, heard bool) bool {
+	leads := slices.ContainsFunc(r.Members, func(x Member) bool { return x.ID == r.Member && x.Node == r.Leader })
+	switch {
+	case m.ID == r.Member:
+		return true
+	case m.Unresponsive:
+		return leads && !r.Asleep && m.Applied > 0
+	}
+	return leads || heard
+}
+
 // MoreComplete reports whether r's member has more of the acknowledged entries on its disk than the other one. Like an
 // election, it compares the terms first: a longer log that ends in an older term may have been replaced.
 func (r Report) MoreComplete(than Report) bool {

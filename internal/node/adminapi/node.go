@@ -45,6 +45,7 @@ type Backend interface {
 	Beat() callstream.Answer
 	Opening() error
 	Ready() error
+	CaughtUp(ctx context.Context) error
 	Live() error
 
 	// Node has the same methods, which wait for the fleet first.

@@ -72,7 +72,7 @@ var Began = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 func New() *Node {
 	n := &Node{changed: make(chan struct{}), Fail: make(map[string]error)}
 	n.Fleet = view.Status{
-		FleetID: 0xf1ee7, Node: "a", Groups: 2, GroupsWithoutLeader: 1, Members: 6, MovesInFlight: 1,
+		FleetID: 0xf1ee7, Node: "a", Groups: 2, GroupsWithoutLeader: 1, GroupsAtRisk: 1, Members: 6, MovesInFlight: 1,
 		Catalog: view.Catalog{Leader: "a", Term: 3, Voters: []string{"a", "b", "c"}},
 		//lint:ignore SA1019 a real node fills it in
 		Catalogue: view.Catalog{Leader: "a", Term: 3, Voters: []string{"a", "b", "c"}},
@@ -519,6 +519,9 @@ func (n *Node) Ready() error {
 	defer n.mu.Unlock()
 	return n.ReadyError
 }
+
+// CaughtUp implements httpapi.Node.
+func (n *Node) CaughtUp(context.Context) error { return n.Ready() }
 
 // Live implements httpapi.Node.
 func (n *Node) Live() error {

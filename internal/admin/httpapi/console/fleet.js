@@ -50,10 +50,11 @@ function summary(status, balance, top) {
   const moves = { moving: `${number(balance?.left)} left${balance?.eta_seconds ? `, ${span(balance.eta_seconds)}` : ''}`, held: 'on hold', stuck: 'none would help' };
   const fact = (name, value, detail, tone = '') => h('div', { class: tone }, h('dt', {}, name), h('dd', {}, value), h('dd', { class: 'quiet' }, detail));
   return h('section', { class: 'summary', 'data-key': 'summary' },
-    h('h1', {}, dot(bad ? 'bad' : status.problems.length ? 'warn' : 'ok'), status.problems.length ? count(status.problems.length, 'problem') : 'No problems'),
+    h('h1', {}, dot(bad ? 'bad' : status.problems.length || status.groups_at_risk ? 'warn' : 'ok'), status.problems.length ? count(status.problems.length, 'problem') : 'No problems'),
     h('dl', {},
       fact('Nodes', alive === status.nodes.length ? number(alive) : `${alive} of ${status.nodes.length}`, alive === status.nodes.length ? `alive, in ${count(zones, 'zone')}` : 'alive', alive < status.nodes.length && 'warn'),
       fact('Groups', number(status.groups), status.groups_without_leader ? `${number(status.groups_without_leader)} without a leader` : status.groups_unused ? `${number(status.groups_unused)} not used yet` : 'all have a leader', status.groups_without_leader > 0 && 'bad'),
+      status.groups_at_risk > 0 && fact('At risk', count(status.groups_at_risk, 'group'), 'one failure from losing the majority', 'warn'),
       fact('Calls', [rate(load), h('small', {}, '/s')], sparkline()),
       fact('Moves', number(status.moves_in_flight), balance ? moves[balance.state] ?? balance.state : '')));
 }

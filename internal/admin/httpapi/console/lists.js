@@ -48,7 +48,7 @@ export function groupTable(list, page) {
       groupLink(g.name),
       page ? h('a', { href: link(page, { type: g.type }), title: 'Only this type' }, g.type) : g.type,
       g.unused ? h('span', { class: 'quiet' }, 'not used yet') : leader(g),
-      [g.members.join(' '), !g.unused && missing(g)],
+      [g.members.join(' '), !g.unused && missing(g), g.at_risk && [' ', tag('at risk', 'warn')]],
       g.load ? bytes(g.load.bytes) : '–',
       g.load ? rate(g.load.commands_per_second + g.load.queries_per_second) : '–',
     ],

@@ -23,9 +23,10 @@ export const group = {
     const ledger = g.pending?.ledger;
     return [
       h('section', { class: 'summary', 'data-key': 'summary' },
-        title((!g.leader && !g.elects_when_called) || g.problems.some(isUrgent) ? 'bad' : g.problems.length ? 'warn' : 'ok', ' ', tag(g.type)),
+        title((!g.leader && !g.elects_when_called) || g.problems.some(isUrgent) ? 'bad' : g.problems.length || g.at_risk || g.members.some((m) => m.unresponsive) ? 'warn' : 'ok', ' ', tag(g.type)),
         facts([
           ['Leader', [leader(g), g.leader && g.preferred && g.preferred !== g.leader && h('span', { class: 'quiet' }, ` should be ${g.preferred}`)]],
+          ['At risk', g.at_risk && tag('one failure from losing its majority', 'warn')],
           ['Term', number(g.term)], ['Commit index', number(g.commit)],
           ['Calls', `${rate(g.load.commands_per_second)} commands/s, ${rate(g.load.queries_per_second)} queries/s`],
           ['Size', bytes(g.load.bytes)],
@@ -62,7 +63,7 @@ function members(g) {
   return table(['Node', 'Zone', 'Role', '#Applied', '#Lag', ''], g.members.map((m) => ({
     key: m.member_id,
     cells: [
-      nodeLink(m.node), m.zone, m.role === 'leader' ? tag('leader', 'ok') : m.role, number(m.applied), number(m.lag),
+      nodeLink(m.node), m.zone, m.role === 'leader' ? tag('leader', 'ok') : m.role, ...[m.applied, m.lag].map((n) => (m.lag_unknown ? 'unknown' : number(n))),
       m.failed ? [tag('failed', 'bad'), ` ${m.failed}`] : m.receiving ? [tag('receiving the state', 'warn'), m.copy ? ` ${progress(m.copy)}` : ''] : m.unresponsive ? tag('does not answer', 'bad') : m.lag > caughtUp && tag('catching up', 'warn'),
     ],
   })));

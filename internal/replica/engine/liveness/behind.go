@@ -14,6 +14,7 @@ import (
 type Behind struct {
 	mu    sync.Mutex
 	nodes map[ident.GroupID][]uint64 // the nodes that were gone
+	count map[uint64]int             // how many groups list each node
 	look  bool                       // a node is back or was lost since the last look at all groups
 	back  []ident.GroupID            // what that look has found: a node of these is back
 	again []ident.GroupID            // of those, the ones that could not be woken
@@ -23,12 +24,21 @@ type Behind struct {
 func (b *Behind) Set(g ident.GroupID, nodes []uint64, gone func(node uint64) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	for _, node := range b.nodes[g] {
+		b.count[node]--
+		if b.count[node] == 0 {
+			delete(b.count, node)
+		}
+	}
 	if len(nodes) == 0 {
 		delete(b.nodes, g)
 		return
 	}
 	if b.nodes == nil {
-		b.nodes = make(map[ident.GroupID][]uint64)
+		b.nodes, b.count = make(map[ident.GroupID][]uint64), make(map[uint64]int)
+	}
+	for _, node := range nodes {
+		b.count[node]++
 	}
 	b.nodes[g] = nodes
 	if slices.ContainsFunc(nodes, func(node uint64) bool { return !gone(node) }) { // it is back since the member has asked
@@ -41,6 +51,29 @@ func (b *Behind) Of(g ident.GroupID) []uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.nodes[g]
+}
+
+// Returned lists the groups of each node that is no longer gone, in ascending order.
+func (b *Behind) Returned(gone func(node uint64) bool) map[uint64][]ident.GroupID {
+	out := make(map[uint64][]ident.GroupID)
+	b.mu.Lock()
+	for node, count := range b.count {
+		if gone(node) {
+			continue
+		}
+		groups := make([]ident.GroupID, 0, count)
+		for g, nodes := range b.nodes {
+			if slices.Contains(nodes, node) {
+				groups = append(groups, g)
+			}
+		}
+		out[node] = groups
+	}
+	b.mu.Unlock()
+	for _, groups := range out {
+		slices.Sort(groups)
+	}
+	return out
 }
 
 // LookAgain is called when a node is back, or was lost.
