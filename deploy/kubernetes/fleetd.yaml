@@ -21,14 +21,75 @@ spec:
   maxUnavailable: 1
   selector: {matchLabels: {app: fleetd}}
 ---
+# A rolling update ignores the disruption budget, and would stop a second pod while one is down. This policy makes
+# it wait. `podManagementPolicy: OrderedReady` would too, but then no pod is recreated while an earlier one is down.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: fleetd-budget, labels: {app: fleetd-policy}}
+spec:
+  paramKind: {apiVersion: policy/v1, kind: PodDisruptionBudget}
+  matchConstraints:
+    objectSelector: {matchLabels: {app: fleetd}}
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [DELETE]}]
+  matchConditions:
+    - name: running
+      expression: oldObject.status.phase == 'Running' && !has(oldObject.metadata.deletionTimestamp)
+    - name: by-a-controller # kubectl and the garbage collector set a propagation policy; forced deletions pass too
+      expression: "!has(request.options.propagationPolicy) && request.options.?gracePeriodSeconds.orValue(1) != 0"
+  validations:
+    - message: another fleetd pod is down or catching up, so stopping this one could cost groups their quorum
+      expression: >-
+        params.status.disruptionsAllowed > 0 || params.status.desiredHealthy == 0 ||
+        params.status.currentHealthy >= params.status.desiredHealthy &&
+        !oldObject.status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: fleetd-budget, labels: {app: fleetd-policy}}
+spec:
+  policyName: fleetd-budget
+  paramRef: {name: fleetd, parameterNotFoundAction: Allow} # in the pod's namespace
+  validationActions: [Deny]
+---
+# The same rule, checked against each pod. The budget also notices missing pods, but its status lags, and once the policy
+# above has been deleted and recreated, Kubernetes 1.34 no longer shows it the budget until the API server restarts.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: fleetd-peers, labels: {app: fleetd-policy}}
+spec:
+  paramKind: {apiVersion: v1, kind: Pod}
+  matchConstraints:
+    objectSelector: {matchLabels: {app: fleetd}}
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [DELETE]}]
+  matchConditions:
+    - name: ready
+      expression: >-
+        oldObject.status.phase == 'Running' && !has(oldObject.metadata.deletionTimestamp) &&
+        oldObject.status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
+    - name: by-a-controller
+      expression: "!has(request.options.propagationPolicy) && request.options.?gracePeriodSeconds.orValue(1) != 0"
+  validations:
+    - message: another fleetd pod is down or catching up, so stopping this one could cost groups their quorum
+      expression: >-
+        params.status.phase == 'Running' && !has(params.metadata.deletionTimestamp) &&
+        params.status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: fleetd-peers, labels: {app: fleetd-policy}}
+spec:
+  policyName: fleetd-peers
+  paramRef: {selector: {matchLabels: {app: fleetd}}, parameterNotFoundAction: Allow}
+  validationActions: [Deny]
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: fleetd}
 spec:
   serviceName: fleetd
   replicas: 3 # change it here: `kubectl apply` undoes what `kubectl scale` did, and removes pods that are not drained
-  podManagementPolicy: Parallel # the first nodes of a new fleet wait for each other
-  minReadySeconds: 20           # during an upgrade, replicas catch up before the next node stops
+  podManagementPolicy: Parallel # no pod is ready before a majority runs
+  minReadySeconds: 20           # an upgrade stops at a pod that fails soon after its start
   selector: {matchLabels: {app: fleetd}}
   template:
     metadata: {labels: {app: fleetd}}
@@ -41,13 +102,20 @@ spec:
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity: # a pod waits for a machine of its own
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: fleetd}}}
       topologySpreadConstraints:
-        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: fleetd}}}
         - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {app: fleetd}}}
       containers:
         - name: fleetd
           image: fleetd # from your registry
+          envFrom: # create this with FLEET_JOIN_ONLY=true after the first start, as deploy/README.md shows
+            - configMapRef: {name: fleetd, optional: true}
           env:
+            # The fleet's name. Fleets that share a network need different names.
+            - {name: FLEET_FLEET, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: FLEET_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             # The replicas of a group are spread across zones. Here each machine is a zone. From Kubernetes
             # 1.35 on, use the real zones: metadata.labels['topology.kubernetes.io/zone']
@@ -81,8 +149,10 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # Evictions and upgrades wait for this probe. Unlike /readyz, it fails until the node's replicas have
+          # caught up, and succeeds on a drained node.
           readinessProbe:
-            httpGet: {path: /readyz, port: admin, scheme: HTTPS}
+            httpGet: {path: /caughtupz, port: admin, scheme: HTTPS}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
