@@ -79,7 +79,7 @@ func TestRedundancyIsShownAsLostUntilANodeHasCaughtUp(t *testing.T) {
 func TestCaughtUpIgnoresADrainButNotALostQuorum(t *testing.T) {
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		f, ctx := fleettest.Start(t, 4, counterType), t.Context()
+		f, ctx := fleettest.Start(t, 4), t.Context()
 		drained := f.Node(3)
 		if err := f.Node(0).Drain(ctx, drained.Name()); err != nil {
 			t.Fatal(err)
@@ -90,7 +90,10 @@ func TestCaughtUpIgnoresADrainButNotALostQuorum(t *testing.T) {
 			t.Error("a drained node is ready")
 		}
 		f.Stop(1, 2, 3)
-		eventually(t, "the last node fails the probe", func() bool { return f.Node(0).CaughtUp(ctx) != nil })
+		time.Sleep(10 * time.Second)
+		if f.Node(0).CaughtUp(ctx) == nil {
+			t.Error("a node without a quorum passes the probe")
+		}
 		f.Start(1, 2, 3)
 		awaitCaughtUp(t, f.Nodes()...)
 	})

@@ -75,7 +75,9 @@ func (f *installation) firstStart() {
 	f.addMachines("a", "b")
 	f.apply()
 	f.awaitReady(2, "fleetd")
-	f.await("the third pod waits for a machine", func() bool { return strings.Contains(f.kubectl("get", "events"), "anti-affinity") })
+	f.await("the third pod waits for a machine", func() bool {
+		return strings.Contains(f.kubectl("get", "pods", "-o", "jsonpath={..message}"), "anti-affinity")
+	})
 	f.addMachines("c")
 	f.awaitReady(3, "fleetd")
 	f.kubectl("create", "configmap", "fleetd", "--from-literal=FLEET_JOIN_ONLY=true")
