@@ -60,6 +60,9 @@ type Config struct {
 	// The URL of a proxy can have a path prefix, and then the default port is that of its scheme. The proxy must pass HTTP/2 or TCP through.
 	// The client keeps a connection to each, and to no others. Give at least two, so that it can fail over. A call takes one hop less if the
 	// group's leader is among them.
+	//
+	// If machines are replaced, give DNS names or a load balancer. A name is resolved for each new connection, and may stand for several nodes.
+	// While the node behind an address is not ready, the client keeps looking there for one that is.
 	Addresses []string
 	// Zone is the zone in which this process runs. The client then sends its calls to nodes of that zone while one of them is ready, and no longer
 	// to the leader. So the fleet sees where the calls come from, see [group.Definition.LeadNearCallers], and a nearby replica answers queries with
@@ -121,7 +124,7 @@ func New(c Config) (*Client, error) {
 		return nil, fmt.Errorf("client: Config.CachedGroups is %d: give a positive number, or 0 for the default", c.CachedGroups)
 	}
 	if c.Dial == nil {
-		c.Dial = new(net.Dialer).DialContext
+		c.Dial = dialTCP
 	}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)

@@ -25,7 +25,7 @@ type node struct {
 func (c *Client) keepConnected(n *node) {
 	for failures := 0; ; failures++ {
 		began := time.Now()
-		err := c.runStream(n)
+		err := c.useAddress(n)
 		n.failed.Store(&err)
 		n.stream.Store(nil)
 		c.changed.raise()

@@ -31,6 +31,8 @@ var (
 type stream struct {
 	node     *node
 	ctx      context.Context // ends with the stream, and has the cause
+	end      context.CancelCauseFunc
+	greeted  chan struct{} // closed at the first beat
 	requests *callstream.Queue
 	beat     atomic.Pointer[callstream.Beat] // the last one
 	patience atomic.Int32                    // beats that may still be missed
@@ -48,23 +50,25 @@ type receiver struct {
 	slot    quota.Claim // empty for a watch
 }
 
-// runStream opens a stream to a node, and delivers its answers. It returns why the stream has ended.
-func (c *Client) runStream(n *node) error {
+// openStream begins to open a stream to a node, and delivers its answers in the background.
+func (c *Client) openStream(n *node) *stream {
 	ctx, end := context.WithCancelCause(c.life)
 	s := &stream{
-		node: n, ctx: ctx, requests: callstream.NewQueue(ctx.Done()),
+		node: n, ctx: ctx, end: end, greeted: make(chan struct{}), requests: callstream.NewQueue(ctx.Done()),
 		slots: quota.New(callstream.MaxCalls), waiting: make(map[uint64]receiver),
 	}
 	s.patience.Store(int32(connectTimeout / callstream.BeatEvery))
 	c.tasks.Go(func() { end(s.awaitSilence()) })
-	body, err := c.post(s)
-	if err == nil {
-		defer body.Close()
-		err = c.receive(s, body)
-	}
-	n.stream.Store(nil) // before the calls look for another stream
-	end(err)
-	return context.Cause(ctx)
+	c.tasks.Go(func() {
+		body, err := c.post(s)
+		if err == nil {
+			defer body.Close()
+			err = c.receive(s, body)
+		}
+		n.stream.CompareAndSwap(s, nil) // before the calls look for another stream
+		end(err)
+	})
+	return s
 }
 
 // post begins the request, and returns the body of the response.
@@ -167,8 +171,9 @@ func (c *Client) receive(s *stream, body io.Reader) error {
 			continue
 		}
 		c.keys.hasSlots.Store(a.Beat.KeySlots) // another fleet may have taken over the addresses
-		if former := s.beat.Swap(a.Beat); former == nil || *former != *a.Beat {
-			s.node.stream.Store(s)
+		if former := s.beat.Swap(a.Beat); former == nil {
+			close(s.greeted)
+		} else if *former != *a.Beat {
 			c.changed.raise()
 		}
 	}
