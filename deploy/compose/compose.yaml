@@ -24,6 +24,8 @@ x-settings: &settings
   FLEET_CA: /etc/fleetd/ca.pem
   FLEET_TOKEN_FILE: /etc/fleetd/admin.token
   FLEET_JOIN: a:7946,b:7946,c:7946
+  FLEET_FLEET: demo # the name of the fleet
+  FLEET_JOIN_ONLY: "false" # set it to "true" once the fleet exists, so that new containers never create a second one
   FLEET_GOSSIP: 0.0.0.0:7946
   FLEET_LISTEN: 0.0.0.0:7947
   FLEET_ADMIN: 0.0.0.0:7900

@@ -110,7 +110,7 @@ func (in *Inspector) whyNotJoined(j *view.Joining, fleet ident.FleetID, l *boots
 	if len(j.Join) > 0 {
 		fmt.Fprintf(&b, "; it joins %s", joinList(j))
 	}
-	if last != nil {
+	if last != nil && fleet != 0 { // without a fleet, it cannot ask anybody
 		fmt.Fprintf(&b, "; last: %v", in.ExplainUnreached(last))
 	}
 	if err := in.Peers.Gossip.AddrError(); err != nil {

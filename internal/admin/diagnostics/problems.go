@@ -194,6 +194,7 @@ func (in *Inspector) OwnProblems() []view.Problem {
 	}
 	out = append(out, in.memberProblems()...)
 	out = append(out, in.gossipProblems()...)
+	out = append(out, in.joinProblems()...)
 	out = append(out, in.indexProblems()...)
 	out = append(out, in.NodeProblems()...)
 	out = append(out, in.copyProblems()...)

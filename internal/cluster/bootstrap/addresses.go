@@ -25,6 +25,8 @@ const (
 	maxAddresses = 256
 	// addressesPause is how long changes are collected before they are handled together.
 	addressesPause = 100 * time.Millisecond
+	// addressesRecheck is how soon a decision that depends on the time is made again.
+	addressesRecheck = 5 * time.Second
 )
 
 // KeepAddresses runs until ctx ends. It stores the addresses of the other nodes, and has gossip look for those that it
@@ -34,8 +36,9 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		b.Log.Warn("the addresses at which other nodes were last heard cannot be read", "error", err)
 	}
-	known := strings.Fields(string(stored))
+	known, restarted := strings.Fields(string(stored)), err == nil
 	b.Peers.Gossip.Seek(known)
+	members := make(roster)
 	for addr := b.Peers.Gossip.Addr(); ; {
 		heard, changed := b.Peers.Changed(), b.Catalog.Changed()
 		c := b.Catalog.Load()
@@ -45,7 +48,20 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 		}
 		b.Peers.Follow(nodes)
 		b.storeAgreedName(nodes)
-		if wanted := b.addresses(nodes, known); !slices.Equal(wanted, known) {
+		// After a restart, the copy of the catalog goes through its past again, and lists nodes that have long been forgotten.
+		replays := restarted && !b.Entered() && b.Peers.JustStarted()
+		if replays {
+			nodes = nil
+		}
+		if len(nodes) == 0 {
+			clear(members)
+		}
+		members.update(nodes, b.Peers.Gossip)
+		var wait time.Duration
+		if b.forgetDeparted(ctx, members) || replays {
+			wait = addressesRecheck
+		}
+		if wanted := b.addresses(nodes, members, known, replays); !slices.Equal(wanted, known) {
 			known = wanted
 			b.Peers.Gossip.Seek(known)
 			kept := strings.Join(known[:min(maxAddresses, len(known))], "\n")
@@ -63,16 +79,16 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 			}
 		}
 		b.tellAddresses(ctx, c)
-		if b.Exec.Await(ctx, 0, heard, changed) != nil || !b.Exec.Sleep(ctx, addressesPause) {
+		if b.Exec.Await(ctx, wait, heard, changed) != nil || !b.Exec.Sleep(ctx, addressesPause) {
 			return
 		}
 	}
 }
 
-// addresses returns the current or last known gossip addresses of the other nodes. Until another node is heard, it also
-// returns those known before, because this node's copy of the catalog may be older. Gossip sorts nodes by their random
+// addresses returns the current or last known gossip addresses of the other nodes. While this node's copy of the catalog
+// may be out of date, it also returns those known before. Gossip sorts nodes by their random
 // ids, so the first addresses are a random sample.
-func (b *Bootstrap) addresses(nodes []catalog.Node, before []string) []string {
+func (b *Bootstrap) addresses(nodes []catalog.Node, members roster, before []string, replays bool) []string {
 	own := b.Peers.Gossip.Self().Fleet
 	if own == 0 {
 		return before
@@ -85,17 +101,17 @@ func (b *Bootstrap) addresses(nodes []catalog.Node, before []string) []string {
 	}
 	alone := true
 	for _, m := range b.Peers.Gossip.Members() {
-		if m.Node != b.ID && m.Fleet == own {
+		if m.Node != b.ID && m.Fleet == own && !members.departed(m.Node) {
 			add(m.Addr)
 			alone = alone && !m.Alive
 		}
 	}
 	for _, node := range nodes {
-		if node.ID != b.ID && !b.Peers.Hears(node.ID) {
+		if node.ID != b.ID && !node.Forgotten && !b.Peers.Hears(node.ID) {
 			add(node.Gossip)
 		}
 	}
-	if alone {
+	if replays || alone && !b.hearsCatalog() {
 		addrs = append(addrs, before...)
 	}
 	seen := make(map[string]bool, len(addrs))

@@ -3,9 +3,11 @@ package bootstrap
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // A fresh node gossips with everybody who contacts it, so it may see several fleets. This file decides which of them it joins, and
@@ -127,8 +129,20 @@ func leadsTo(seeds []gossip.Seed, members []gossip.Member, fleet ident.FleetID) 
 	})
 }
 
-// JoinListWorks reports whether a new node would find this node's fleet at the join addresses.
-func (b *Bootstrap) JoinListWorks() bool {
-	g := b.Peers.Gossip
-	return leadsTo(g.Seeds(), g.Members(), g.Self().Fleet)
+// JoinListOutdated reports whether this node's join list leads to no node of its fleet, not even to one that is down and may return.
+func (b *Bootstrap) JoinListOutdated() bool {
+	self, seeds, members := b.Peers.Gossip.Self(), b.Peers.Gossip.Seeds(), b.Peers.Gossip.Members()
+	c := b.Catalog.Load()
+	if len(seeds) == 0 || c == nil || leadsTo(seeds, members, self.Fleet) {
+		return false
+	}
+	// A program that lets the system choose the ports, as tests do, makes a new list for each start.
+	otherList := func(m gossip.Member) bool { return m.List != 0 && m.List != self.List }
+	if strings.HasSuffix(b.GossipAddr, ":0") && slices.ContainsFunc(members, otherList) {
+		return false
+	}
+	if b.Peers.JustStarted() && slices.ContainsFunc(seeds, func(seed gossip.Seed) bool { return seed.Err == nil || canMove(seed.Addr) }) {
+		return false // an address was not tried yet, or DNS has yet to learn of the nodes
+	}
+	return !slices.ContainsFunc(c.Nodes(), func(node catalog.Node) bool { return !node.Forgotten && slices.Contains(b.Join, node.Gossip) })
 }

@@ -69,7 +69,7 @@ func (b *Bootstrap) enterAgain(ctx context.Context, hosted bool) {
 // givenUp asks the other nodes whether the fleet declared this node dead.
 func (b *Bootstrap) givenUp(ctx context.Context) bool {
 	for _, id := range b.Peers.Active() {
-		if gone, err := b.askGivenUp(ctx, id); err == nil && gone {
+		if gone, err := b.askGivenUp(ctx, id, b.ID); err == nil && gone {
 			return true
 		}
 	}

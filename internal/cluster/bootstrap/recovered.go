@@ -168,7 +168,7 @@ func (b *Bootstrap) dropReplaced() error {
 func (b *Bootstrap) FollowNewest(ctx context.Context) {
 	others := b.Peers.Active()
 	_ = b.Exec.Each(len(others), len(others), func(i int) error {
-		_, _ = b.askGivenUp(ctx, others[i]) // whether a node answers is checked elsewhere
+		_, _ = b.askGivenUp(ctx, others[i], b.ID) // whether a node answers is checked elsewhere
 		return nil
 	})
 }
@@ -177,15 +177,15 @@ func (b *Bootstrap) FollowNewest(ctx context.Context) {
 // handshake since.
 func (b *Bootstrap) compareCatalogs(ctx context.Context) {
 	if others := b.Peers.Active(); len(others) > 0 {
-		if _, err := b.askGivenUp(ctx, others[b.Rand(len(others))]); err != nil {
+		if _, err := b.askGivenUp(ctx, others[b.Rand(len(others))], b.ID); err != nil {
 			b.Log.Debug("a node does not say which catalog it follows", "error", err)
 		}
 	}
 }
 
-// askGivenUp asks a node whether the fleet declared this one dead, and follows its catalog if that is newer.
-func (b *Bootstrap) askGivenUp(ctx context.Context, id ident.NodeID) (bool, error) {
-	answer, err := b.Client.Ask(ctx, id, rpc.AppendGroup(nil, rpc.OpGivenUp, ident.GroupID(b.ID), nil))
+// askGivenUp asks a node whether the fleet declared another one dead, and follows its catalog if that is newer.
+func (b *Bootstrap) askGivenUp(ctx context.Context, id, about ident.NodeID) (bool, error) {
+	answer, err := b.Client.Ask(ctx, id, rpc.AppendGroup(nil, rpc.OpGivenUp, ident.GroupID(about), nil))
 	if err != nil {
 		return false, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
@@ -130,6 +131,7 @@ func (f *fleetRun) reportsNoProblem(ctx context.Context, _ *machine, api *fleet.
 	for _, p := range s.Problems {
 		switch {
 		case p.Kind == "identity" && f.plan.Faults&Copy != 0: // somebody did start a copy
+		case p.Kind == "join_list_outdated" && f.joinListLeadsNowhere(p.Thing): // the listed machines have moved or were replaced
 		case p.Kind == "catalog_recovered_twice" && f.plan.recovers: // shown for an hour
 		case p.Kind == "fields_unknown" && f.plan.objects(): // a node was rolled back
 		case p.Kind == "fields_dropped" && f.plan.objects() && f.restoredBlank(p.Thing):
@@ -139,6 +141,13 @@ func (f *fleetRun) reportsNoProblem(ctx context.Context, _ *machine, api *fleet.
 		}
 	}
 	return nil
+}
+
+// joinListLeadsNowhere reports whether no machine has an address on the join list of the named one.
+func (f *fleetRun) joinListLeadsNowhere(name string) bool {
+	return slices.ContainsFunc(f.machines, func(m *machine) bool {
+		return m.name == name && !slices.ContainsFunc(m.gossip.joinAddrs(), func(addr string) bool { return f.machineAt(addr) != nil })
+	})
 }
 
 // restoredBlank reports whether a group was restored from a state on which no command had run. That is no object yet, but what the constructor of
