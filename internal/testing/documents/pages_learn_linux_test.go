@@ -30,7 +30,7 @@ var learnPages = part{
 			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/documents",
 			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/worst -heavy",
 			"go run ./cmd/fleetchaos --for 10m --faults link --round-trip 70ms --rate 300", "go run ./cmd/fleetchaos --soak --for 90m",
-			"go run ./cmd/fleetchaos --for 30m", "go test -tags powerfail ./internal/testing/powerfail",
+			"go run ./cmd/fleetchaos --for 30m", "go test -tags powerfail ./internal/testing/powerfail", ".ci/kubernetes",
 			"cd internal/testing/browser && RAFTFLEET_INTEGRATION=1 go test .", "go run ./cmd/fleetbench churn",
 			"go test ./internal/cluster/backup -run TestScheduleProperties -for 15m -timeout 0",
 			"go test -tags npm ./internal/testing/typescript",

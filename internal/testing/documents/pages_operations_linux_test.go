@@ -110,7 +110,13 @@ var operationPages = part{
 		},
 		"is run by the test of deploy/nginx": {"nginx -s reload"},
 		"needs a running systemd":            {"systemctl reload fleetd"},
-		"needs Kubernetes":                   {`files="ca.pem=secrets/ca.pem gossip.keys=secrets/gossip.keys admin.token=secrets/admin.token"`},
+		"needs Kubernetes": {
+			`files="ca.pem=secrets/ca.pem gossip.keys=secrets/gossip.keys admin.token=secrets/admin.token"`,
+			"kubectl create configmap fleetd --from-literal=FLEET_JOIN_ONLY=true",
+			"kubectl describe statefulset fleetd", "kubectl delete pod", "kubectl get pods -o wide",
+			"kubectl delete -f deploy/kubernetes/fleetd.yaml -l 'app!=fleetd-policy'",
+			"kubectl apply -f deploy/kubernetes/fleetd.yaml -l app=fleetd-policy",
+		},
 	},
 	elsewhere: []string{
 		"docs/operations/backup-s3.md", // see TestBackupsInS3
