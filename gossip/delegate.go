@@ -161,12 +161,10 @@ func (d delegate) alive(n *memberlist.Node) {
 	}
 	g.transport.unmute(n.Name)
 	g.heard(n, claim{started, meta, n.Address()})
-	twin := meta.Node == g.meta.Node && started > g.started
-	g.mu.Unlock()
-	if twin {
-		g.limited.Log(slog.LevelError, "twin "+n.Address(), "another process runs as this node: two copies of one data folder? stop one and wipe its folder",
-			"node", meta.Node.String(), "addr", n.Address())
+	if meta.Node == g.meta.Node && started > g.started {
+		g.checkTwin(n)
 	}
+	g.mu.Unlock()
 }
 
 // NotifyLeave is called when a process is dead or has left.
