@@ -78,6 +78,25 @@ func TestPropertyPlacedStays(t *testing.T) {
 	})
 }
 
+func TestAnEmptyNodeLeadsItsShareOfNewGroups(t *testing.T) {
+	for _, nodes := range [][]Node{fleetOf(1, 1, 1), fleetOf(4, 4, 4)} {
+		const old, fresh = 1200, 90
+		census := emptyCensus()
+		for i, g := range newGroups(old+fresh, 3) {
+			present := nodes
+			if i < old {
+				present = nodes[1:]
+			}
+			target, _ := Place(present, census, g, Policy{})
+			g.Members, g.Leader = target.Members, target.Leader
+			census.count(g)
+		}
+		if led := census.Leaders[nodes[0].ID]; led == 0 || led > fresh/2 {
+			t.Errorf("the empty one of %d nodes leads %d of %d new groups", len(nodes), led, fresh)
+		}
+	}
+}
+
 func BenchmarkPlace(b *testing.B) {
 	nodes, census := fleetOf(25, 25, 25, 25), emptyCensus()
 	in := planned(Input{Nodes: nodes, Groups: newGroups(10_000, 3)})
