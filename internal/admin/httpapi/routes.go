@@ -151,6 +151,9 @@ func (s *Server) serve(p *path) http.Handler {
 		if changes && e.Kind == KindInternal {
 			s.log.Warn("a change that was asked for through the admin API failed", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "error", err)
 		}
+		if p.events && e.Kind == KindInternal && s.node.Live() != nil {
+			e = NewError(KindUnavailable, "", err) // whatever has stopped this node, another one can answer
+		}
 		if p.events && reconnects(r, e) {
 			s.askToReconnect(answer, r, e)
 			return

@@ -48,7 +48,7 @@ func (s tableRoutes) followItems(w http.ResponseWriter, r *http.Request) error {
 	defer events.farewell()
 	defer events.beat(cancel)()
 	for item, err := range items {
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || err != nil && s.node.Live() != nil {
 			break // if the node stops, the stream ends without a last event: the caller can ask another node
 		}
 		if err != nil {

@@ -50,7 +50,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 			events = s.beginEvents(w, r)
 			defer events.farewell()
 			defer events.beat(cancel)()
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, err != nil && s.node.Live() != nil:
 			return nil // if the node stops, the stream ends without a last event: the caller can ask another node
 		}
 		more := events.tell(answer, err)
@@ -172,7 +172,7 @@ func (s *eventStream) tell(answer []byte, err error) bool {
 		switch name = eventEnd; {
 		case e.Kind == KindRejected:
 			name = eventRejected
-		case e.Kind == KindOverloaded && reconnects(s.request, e):
+		case reconnects(s.request, e):
 			s.send(retryEvent(data))
 			return false
 		}

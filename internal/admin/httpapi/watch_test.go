@@ -112,6 +112,18 @@ func TestShutdownEndsWatches(t *testing.T) {
 	}
 }
 
+// A node stops before its server does, and its watches fail meanwhile.
+func TestANodeThatStopsSendsNoEnd(t *testing.T) {
+	n, _, c := start(t, httpapi.Options{})
+	var last error
+	for _, last = range c.Watch(t.Context(), httpapi.Operation{Group: "orders", Name: "get"}) {
+		n.Do(func(n *admintest.Node) { n.LiveError, n.Groups = errors.New("the node is closed"), nil })
+	}
+	if httpapi.KindOf(last) != httpapi.KindUnreachable {
+		t.Errorf("the watch ended with %v, want a lost connection", last)
+	}
+}
+
 func TestAWatchEndsWhenItsTokenIsTakenAway(t *testing.T) {
 	const shop, eve = "shop call:counter a-token-for-the-shop\n", "eve all a-token-for-eve-only\n"
 	n, s, _ := start(t, httpapi.Options{Token: shop + eve})
