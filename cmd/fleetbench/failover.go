@@ -240,7 +240,7 @@ func (c *children) lap(ctx context.Context) (all Lap, err error) {
 		all.Latencies = append(all.Latencies, l.Latencies...)
 		all.Errors += l.Errors
 		for name, gap := range l.Gaps {
-			all.Gaps[name] = gap
+			all.Gaps[name] = max(all.Gaps[name], gap)
 		}
 		if l.FirstError != "" {
 			all.FirstError = l.FirstError

@@ -117,6 +117,11 @@ func TestFailover(t *testing.T) {
 	positive(t, r, "led", "gap_p50_s", "gap_max_s")
 }
 
+func TestRestarts(t *testing.T) {
+	r := bench(t, "restarts", "--groups", "6", "--restarts", "1", "--rate", "50")
+	positive(t, r, "led", "calls", "longest_ms")
+}
+
 func TestCold(t *testing.T) {
 	r := bench(t, "cold", "--groups", "30", "--active", "6", "--clients", "2", "--baseline=false", "--warmup", "100ms", "--duration", "300ms")
 	positive(t, r, "begun_per_s", "ops_per_s", "restart_s", "gap_max_s", "recover_s")

@@ -12,6 +12,7 @@
 //	fleetbench timers     timers that fire a second, and how late
 //	fleetbench watch      changes that reach watchers a second, and how late
 //	fleetbench failover   how long groups do not answer when a process is killed
+//	fleetbench restarts   the longest call through other nodes during planned restarts
 //	fleetbench neighbors  what quiet groups notice of one that is hot, slow, large or without a leader
 //	fleetbench placement  how evenly groups are placed and how much moves, without processes
 //	fleetbench churn      what clients notice while nodes join, drain, die and return, and how soon the fleet is balanced
@@ -66,7 +67,7 @@ func newRoot() *cobra.Command {
 		newLoadCommand("read", "Measure linearizable queries"),
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
-		newCompareCommand(), newSQLCommand(), newIndexesCommand(),
+		newCompareCommand(), newSQLCommand(), newIndexesCommand(), newRestartsCommand(),
 	)
 	return root
 }
