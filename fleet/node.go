@@ -188,8 +188,11 @@ func (n *Node) Close() error {
 
 func (n *Node) close() error {
 	var errs []error
+	finishTransfers := func() {}
 	if n.host != nil {
+		n.host.AnnounceStop()
 		n.giveUpLeaderships()
+		finishTransfers = n.reconciler.KeepTransferring()
 		n.host.Effects.Stop()
 		if n.cfg.SnapshotOnClose > 0 {
 			ctx, cancel := n.exec.WithTimeout(n.exec.Context(), commitTimeout)
@@ -208,6 +211,7 @@ func (n *Node) close() error {
 		errs = append(errs, n.peers.Gossip.Close())
 	}
 	errs = append(errs, n.withHookTimeout(n.exec.Wait))
+	finishTransfers()
 	if n.host != nil {
 		errs = append(errs, n.withHookTimeout(n.host.Close))
 	}

@@ -208,7 +208,7 @@ type placer struct {
 
 func (ctl *Groups) newPlacer(c *catalog.Machine) *placer {
 	return &placer{
-		nodes: planner.Nodes(c, ctl.limits, ctl.Clock.Now()), hears: ctl.Peers.Hears, slow: ctl.Health.Slow, census: planner.Census(c), policy: planner.Policy(c, ctl.limits), names: catalog.NamesOf(c.Nodes()),
+		nodes: planner.Nodes(c, ctl.limits, ctl.Clock.Now()), hears: ctl.Peers.Hears, slow: ctl.Health.SlowOrStopping, census: planner.Census(c), policy: planner.Policy(c, ctl.limits), names: catalog.NamesOf(c.Nodes()),
 		avoids: ctl.Health.Links().Avoids,
 	}
 }

@@ -485,7 +485,7 @@ func (r *Reconciler) reportEnded(ctx context.Context, l *ledGroup) time.Duration
 
 // mayLead reports whether a node can be given leadership.
 func (r *Reconciler) mayLead(id ident.NodeID) bool {
-	if !r.Peers.Stays(id) || r.Health.DiskFull(id) || r.Health.Slow(id) {
+	if !r.stays(id) || r.Health.DiskFull(id) || r.Health.Slow(id) {
 		return false
 	}
 	c := r.Catalog.Load()

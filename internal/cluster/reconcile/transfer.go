@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -120,36 +118,6 @@ func (r *Reconciler) transferNext(ctx context.Context, count int) bool {
 		return nil
 	})
 	return len(groups) > 0
-}
-
-// TransferAll transfers every leadership of this node to another member. Callers then wait for a transfer, and not for an
-// election timeout, when the node closes.
-func (r *Reconciler) TransferAll(within time.Duration) {
-	if r.Exec.Context().Err() != nil {
-		return
-	}
-	ctx, cancel := r.Exec.WithTimeout(r.Exec.Context(), within)
-	defer cancel()
-	waiting := 0
-	// Sleeping groups too: their callers would wait for an election as well. But unloaded ones may be many, and the next call of each
-	// elects a leader at once.
-	infos := r.Directory.LoadedIf(func(info *engine.Info) bool { return info.Leader == r.ID && info.Failed == nil })
-	done := make(chan error, len(infos))
-	for _, info := range infos {
-		s, err := r.Directory.Status(ctx, info.Group)
-		if err != nil {
-			continue
-		}
-		if to, ok := successor(&s.Core, 0, r.ID, r.Peers.Stays); ok {
-			waiting++
-			r.Lifecycle.Transfer(info.Group, to, func(err error) { done <- err })
-		}
-	}
-	for ; waiting > 0; waiting-- {
-		if _, err := scheduler.Await(ctx, r.Exec, done); err != nil {
-			return
-		}
-	}
 }
 
 // awaitPreferred looks at the groups that prefer a node when it may lead again, for example because its disk is no longer full or a link works again. If the node is not

@@ -4,6 +4,7 @@ package serve
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"time"
 
@@ -93,7 +94,10 @@ func (s *Server) Connected(node ident.NodeID, boot uint64) {
 }
 
 // Disconnected implements wire.Handler.
-func (s *Server) Disconnected(node ident.NodeID) { s.queries.gaveUp.Lost(uint64(node)) }
+func (s *Server) Disconnected(node ident.NodeID) {
+	s.queries.gaveUp.Lost(uint64(node))
+	s.Health.Disconnected(node)
+}
 
 // CallerLost implements wire.CallerTracker.
 func (s *Server) CallerLost(from ident.NodeID) { s.queries.gaveUp.Lost(uint64(from)) }
@@ -198,7 +202,11 @@ func (s *Server) serve(reply func([]byte), timeout time.Duration, f func(context
 	if s.Exec.Context().Err() != nil || !s.Exec.Background(func(ctx context.Context) {
 		ctx, cancel := s.Exec.WithTimeout(ctx, timeout)
 		defer cancel()
-		reply(answer(f(ctx)))
+		body, err := f(ctx)
+		if s.Exec.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, rpc.ErrClosed)) {
+			err = rpc.ErrInterrupted
+		}
+		reply(answer(body, err))
 	}) {
 		reply(rpc.AnswerFor(engine.ErrStopped))
 	}

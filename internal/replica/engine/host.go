@@ -289,6 +289,7 @@ func (h *Host) Close() {
 	for _, l := range h.loops {
 		l.close()
 	}
+	h.tellOfStop(true)
 	members := h.membersIf(func(*member) bool { return true })
 	for _, g := range h.members.Loading() {
 		h.loader.failLoad(g, ErrStopped)

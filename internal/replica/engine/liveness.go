@@ -43,11 +43,17 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	h.clock.RaiseCut(beat.Cut)
 	wasDeaf := beat.Unheard && h.peers.Of(from).Deaf
 	now := h.exec.Monotonic()
+	if h.peers.Of(from).Stopped {
+		h.noteRestart()
+	}
 	known, returned, restarted := h.peers.Receive(from, boot, &beat, whole, now)
 	h.links.Receive(from, boot, liveness.AboutLinks(payload), now)
 	if !known && len(payload) > 0 && h.mayBeHeard() {
 		// A member there knows this node, but none here knows that one: it was just added, for example. An empty heartbeat is not answered.
 		h.config.Transport.SendHeartbeat(from, nil)
+	}
+	if beat.Stopped {
+		h.Disconnected(from)
 	}
 	if returned || restarted {
 		h.behind.LookAgain()
@@ -83,7 +89,7 @@ func (h *Host) SendHeartbeats() {
 	h.Health.stalled.Store(h.Health.DiskHangs())
 	cause, own := h.Health.judgeSpeed(now, round.Vitals)
 	if h.Health.mayBeHeard() {
-		heartbeat := liveness.Heartbeat{Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(), RefusesLoads: h.Health.RefusesLoads(h.node), Rules: h.config.Rules, Cut: h.Clock.Cut(), Cause: cause, Vitals: own}
+		heartbeat := h.heartbeat(wall, cause, own)
 		for _, n := range round.All {
 			heartbeat.Unheard = slices.Contains(round.Down, n)
 			h.config.Transport.SendHeartbeat(n, h.Health.links.AppendReport(heartbeat.Encode(), n, now))
@@ -109,6 +115,14 @@ func (h *Host) SendHeartbeats() {
 			leader := m.info.Load().Leader
 			return silent[leader] || leader == h.node && h.Health.peers.LacksQuorum(m.core.Configuration())
 		})
+	}
+}
+
+// heartbeat returns what this node tells all peers.
+func (h *Host) heartbeat(wall int64, cause liveness.SlowCause, own liveness.Vitals) liveness.Heartbeat {
+	return liveness.Heartbeat{
+		Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(), RefusesLoads: h.Health.RefusesLoads(h.node),
+		Rules: h.config.Rules, Cut: h.Clock.Cut(), Cause: cause, Vitals: own, Stopping: h.Health.stopping.Load(),
 	}
 }
 

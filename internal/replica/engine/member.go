@@ -97,6 +97,8 @@ func (m *member) persisted(ticket uint64) {
 // rareFields are those that few members need.
 type rareFields struct {
 	unreported []uint64 // writes that became durable while the member was fenced
+	hurried    uint8    // campaigns of hurryElection since the member last had a leader
+	hurrying   bool     // another one is scheduled
 	unsaved    string   // see Info.Unsaved
 }
 
@@ -166,6 +168,7 @@ func (m *member) changed() {
 	}
 	m.handover.Check(m.core, m.host.exec)
 	m.leadingChanged()
+	m.hurryElection()
 	if len(m.election.electing) > 0 && (m.core.Leader() != 0 || role == consensus.Follower) {
 		m.election.endElecting(nil)
 	}

@@ -32,15 +32,17 @@ type Clock struct {
 // Health knows which nodes are up, slow or full, including this one.
 type Health struct {
 	*shared
-	clock   *Clock
-	peers   liveness.Peers
-	links   *links.Table
-	waits   cpuWaits
-	gone    func(node uint64) bool // peers.Gone, bound once for all members
-	behind  liveness.Behind
-	speed   liveness.Speed
-	reserve reserve.Reserve
-	stalled atomic.Bool // DiskHangs at the last heartbeat, so that calls need not read the clock
+	clock        *Clock
+	peers        liveness.Peers
+	links        *links.Table
+	waits        cpuWaits
+	gone         func(node uint64) bool // peers.Gone, bound once for all members
+	behind       liveness.Behind
+	speed        liveness.Speed
+	reserve      reserve.Reserve
+	restartUntil atomic.Int64 // monotonic; see member.hurryElection
+	stopping     atomic.Bool  // see Host.AnnounceStop
+	stalled      atomic.Bool  // DiskHangs at the last heartbeat, so that calls need not read the clock
 }
 
 // Versions knows which releases and which builds of the program the nodes run.

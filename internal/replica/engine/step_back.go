@@ -53,7 +53,7 @@ func (h *Lifecycle) transferSome(each func(func(*member)), leave func(*member) b
 func (h *Lifecycle) successors(full bool) map[ident.NodeID]bool {
 	able := make(map[ident.NodeID]bool)
 	h.health.peers.Each(func(n ident.NodeID, p liveness.Peer) {
-		if fast := p.HasVitals && !p.Slow; !p.Down && !p.Full && (full || fast) {
+		if fast := p.HasVitals && !p.Slow; !p.Stopping && !p.Down && !p.Full && (full || fast) {
 			able[n] = true
 		}
 	})

@@ -23,4 +23,12 @@ var (
 	ErrNoAnswer = errors.New("the node did not answer in time")
 	// ErrRelayFailed is the ErrNoAnswer of a request that a third node has tried to pass on. It may have been carried out.
 	ErrRelayFailed = fmt.Errorf("%w, also through a relay", ErrNoAnswer)
+	// ErrInterrupted is the ErrNoAnswer of a request whose node stopped while it served it. It may have been carried out.
+	ErrInterrupted error = interruptedError{}
 )
+
+// interruptedError travels as ErrRelayFailed, which is the only ErrNoAnswer that release 6 has a code for.
+type interruptedError struct{}
+
+func (interruptedError) Error() string { return "the node stopped before it could answer" }
+func (interruptedError) Unwrap() error { return ErrRelayFailed }

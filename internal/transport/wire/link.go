@@ -24,6 +24,8 @@ type link struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	heard  atomic.Int64 // Unix time in nanoseconds
+	// newest is the last process of the node that any connection has met.
+	newest atomic.Uint64
 
 	out outbox // its mutex also guards the fields below
 
@@ -58,6 +60,7 @@ func (l *link) run() {
 			l.end(ErrUnknownNode)
 			return
 		}
+		known := l.newest.Load()
 		conn, w, err := l.t.dial(l.ctx, addr, l.class, l.to, false)
 		if l.ctx.Err() != nil {
 			if err == nil {
@@ -76,6 +79,7 @@ func (l *link) run() {
 			pause = pauses.next()
 		} else {
 			clear(logged)
+			known = w.boot
 			began := time.Now()
 			err = l.serve(conn, w, addr)
 			if l.ctx.Err() != nil {
@@ -91,7 +95,7 @@ func (l *link) run() {
 				pause = pauses.next()
 			}
 		}
-		l.pause(pause, addr)
+		l.pause(pause, addr, known)
 	}
 }
 
@@ -107,15 +111,16 @@ func (l *link) logFailure(addr string, err error) {
 	l.t.cfg.Logger.Info("node cannot be reached", "peer", l.to, "class", l.class, "addr", addr, "reason", err)
 }
 
-// pause waits, but returns early when the address of the node changes.
-func (l *link) pause(d time.Duration, addr string) {
+// pause waits, but returns early when the address of the node changes, or when another process than the known one
+// has connected. A node that has restarted may lead at once, and calls must reach it then.
+func (l *link) pause(d time.Duration, addr string, known uint64) {
 	const look = 50 * time.Millisecond
 	for d > 0 && l.ctx.Err() == nil {
 		step := min(d, look)
 		if scheduler.Sleep(l.ctx, scheduler.System, step) != nil {
 			return
 		}
-		if now, ok := l.t.cfg.Resolve(l.to); !ok || now != addr {
+		if now, ok := l.t.cfg.Resolve(l.to); !ok || now != addr || l.newest.Load() != known {
 			return
 		}
 		d -= step
@@ -172,6 +177,9 @@ func (l *link) serve(conn net.Conn, w welcome, addr string) error {
 
 // leave closes the connection if its other side is another process than the given one.
 func (l *link) leave(boot uint64) {
+	if boot != 0 {
+		l.newest.Store(boot)
+	}
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
 	if l.conn != nil && l.boot != boot {

@@ -5,6 +5,7 @@
 package liveness
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -49,12 +50,15 @@ type Peer struct {
 	HasVitals    bool  // a heartbeat of this process has shown them
 	Slow         bool
 	Deaf         bool // its heartbeats arrive, and say that it does not hear this node
+	Stopping     bool // its process has announced a planned stop
+	Stopped      bool // that stop has happened, so the node is down until another process is heard
 
-	unheard   bool  // its last heartbeat said so
-	unheardAt int64 // since when its heartbeats have said so
-	members   int   // how many members here have a peer on that node
-	clockAt   int64 // time of the heartbeat that showed the clock
-	vitals    Vitals
+	justStopped bool  // since the last Check
+	unheard     bool  // its last heartbeat said so
+	unheardAt   int64 // since when its heartbeats have said so
+	members     int   // how many members here have a peer on that node
+	clockAt     int64 // time of the heartbeat that showed the clock
+	vitals      Vitals
 }
 
 // Up reports whether the node is known and alive.
@@ -80,6 +84,13 @@ func (l *Peers) Each(f func(ident.NodeID, Peer)) {
 	for n, p := range l.peers {
 		f(n, *p)
 	}
+}
+
+// Nodes returns all peers in ascending order.
+func (l *Peers) Nodes() []ident.NodeID {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Sorted(maps.Keys(l.peers))
 }
 
 // Runs reports whether a process of another node is alive and hears this node.
@@ -129,7 +140,7 @@ func (l *Peers) Count(nodes, before []ident.NodeID, now func() int64) {
 func (l *Peers) HeardLeader(node ident.NodeID, boot uint64, now int64) (returned bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if p := l.peers[node]; p != nil {
+	if p := l.peers[node]; p != nil && (!p.Stopped || p.Boot != boot) {
 		if p.Boot == 0 {
 			p.Boot = boot
 		}
@@ -147,10 +158,14 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 	if p == nil {
 		return false, false, false
 	}
+	if p.Stopped && p.Boot == boot {
+		return true, false, false
+	}
 	returned, restarted = p.Down, p.Boot != 0 && p.Boot != boot
 	if p.Boot != boot {
 		p.Rules = 0 // it may run another program now
 		p.HasVitals, p.Slow = false, false
+		p.Stopping, p.Stopped, p.justStopped = false, false, false
 	}
 	p.Heard, p.Down, p.Boot = max(p.Heard, now), false, boot
 	if whole {
@@ -159,6 +174,7 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 			l.heardFull.Store(now)
 		}
 		p.RefusesLoads = beat.RefusesLoads
+		p.Stopping = p.Stopping || beat.Stopping
 		p.noteUnheard(beat.Unheard, returned || restarted, now)
 		if p.Short, p.Tight = beat.Short, beat.Tight; p.Short || p.Tight {
 			l.heardShort.Store(now)
@@ -166,6 +182,18 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 		p.Rules, p.vitals, p.HasVitals, p.Slow = beat.Rules, beat.Vitals, beat.hasVitals, beat.Cause != NotSlow
 	}
 	return true, returned, restarted
+}
+
+// ConfirmStop marks a node as down if it has announced a stop. It reports whether that is news.
+func (l *Peers) ConfirmStop(node ident.NodeID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p := l.peers[node]
+	if p == nil || !p.Stopping || p.Stopped {
+		return false
+	}
+	p.Down, p.Stopped, p.justStopped = true, true, true
+	return true
 }
 
 // noteUnheard records whether a heartbeat says that its sender does not hear this node. first is true for the first heartbeat after a silence.
@@ -201,7 +229,10 @@ func (l *Peers) Check(now int64, c *Clock) Round {
 			p.Down = true
 			r.Silent[n] = true
 		}
-		if !p.Down && p.HasVitals {
+		if p.justStopped {
+			r.Silent[n], p.justStopped = true, false
+		}
+		if !p.Down && p.HasVitals && !p.Stopping {
 			r.Vitals = append(r.Vitals, p.vitals)
 		}
 		switch {

@@ -49,6 +49,7 @@ type Common struct {
 	LeaderBoot uint64 // of the leader's process
 	Changing   bool   // its disk may be ahead of all this, see Table.Hold
 	Sealed     uint64
+	Leases     bool // the group uses leases; known only if the member was loaded before
 	LeaseOver  bool // see consensus.Rested
 	Unlogged   bool // the snapshot has everything. The log may still be there, because its deletion is not written yet
 	Follows    bool // it may take messages of its leader without a load, see Table.Follow
