@@ -48,7 +48,7 @@ func visitPromptly(t *testing.T, n *fleet.Node, name string) int64 {
 	return added
 }
 
-func TestHazard395_IdleGroupsAnswerAtOnceAfterAStop(t *testing.T) {
+func TestHazard427_IdleGroupsAnswerAtOnceAfterAStop(t *testing.T) {
 	t.Parallel()
 	for _, leaseDrift := range []time.Duration{0, 100 * time.Millisecond} {
 		fleettest.Synctest(t, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestHazard395_IdleGroupsAnswerAtOnceAfterAStop(t *testing.T) {
 	}
 }
 
-func TestHazard395_LeadershipsSpreadOverThePeers(t *testing.T) {
+func TestHazard427_LeadershipsSpreadOverThePeers(t *testing.T) {
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
 		f := fleettest.Start(t, 3, visitType)
@@ -90,7 +90,7 @@ func TestHazard395_LeadershipsSpreadOverThePeers(t *testing.T) {
 }
 
 // One peer does not get the requests to take over.
-func TestHazard395_FailedTransfersAreRepeated(t *testing.T) {
+func TestHazard427_FailedTransfersAreRepeated(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T, network *memnet.Network) {
 		nodes := startFleet(t, 3, 3)

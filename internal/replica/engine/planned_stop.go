@@ -116,7 +116,7 @@ func (m *member) hurryElection() {
 		}
 		return
 	}
-	if until := h.restartUntil.Load(); until == 0 || m.loop.now() > until || m.turnAt != 0 {
+	if until := h.restartUntil.Load(); until == 0 || m.loop.now() > until || m.turnAt > m.loop.now() {
 		return
 	}
 	r, voters := m.openRare(), h.peers.Tally(m.core.Configuration().Voters)
