@@ -15,7 +15,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
-	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 var (
@@ -115,14 +114,14 @@ func TestHazard427_FailedTransfersAreRepeated(t *testing.T) {
 
 // Nodes restart in turn, while busy, unloaded and new objects are called through the others.
 func TestPlannedRestartsUnderLoad(t *testing.T) {
-	integration.Only(t)
+	integration.OnlyMore(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
 		const nodes = 4
 		f := startUnloading(t, nodes, 0)
 		random := rand.New(rand.NewPCG(1, 2))
 		var calls [3]atomic.Int64
-		for round := range tuning.Runs(nodes, 60) {
+		for round := range 60 {
 			stopping := round % nodes
 			ctx, stop := context.WithCancel(t.Context())
 			var callers sync.WaitGroup
