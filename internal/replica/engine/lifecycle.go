@@ -105,6 +105,10 @@ func (h *Lifecycle) Start(spec Spec, seed *Seed) error {
 		return nil
 	}
 	if !errors.Is(err, store.ErrNotFound) || trust != TrustNew && r.FirstLeader() == consensus.MemberID(r.Member) { // it may have led the first term already
+		if errors.Is(err, store.ErrNotFound) && trust != TrustNone { // usually the group is new, and its followers are waiting for this member
+			h.health.noteRestart()
+			defer h.Campaign(spec.Group)
+		}
 		return h.start(r, 0, 0)
 	}
 	return h.start(r, r.FirstLeader(), 0) // it is durable now that the member exists, so another start is not the first one

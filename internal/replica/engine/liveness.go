@@ -43,7 +43,7 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	h.clock.RaiseCut(beat.Cut)
 	wasDeaf := beat.Unheard && h.peers.Of(from).Deaf
 	now := h.exec.Monotonic()
-	if h.peers.Of(from).Stopped {
+	if p := h.peers.Of(from); p.Stopping && p.Boot != boot {
 		h.noteRestart()
 	}
 	known, returned, restarted := h.peers.Receive(from, boot, &beat, whole, now)

@@ -135,6 +135,7 @@ func (m *member) hurryElection() {
 				m.core.Campaign()
 				m.loop.touch(m)
 			}
+			m.hurryElection()
 		})
 	})
 }

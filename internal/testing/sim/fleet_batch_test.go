@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -49,9 +50,11 @@ func TestTheModelMovesGroupsInBatches(t *testing.T) {
 const idleGroups = 64
 
 // newIdle returns four nodes with groups of a size that are all unloaded. The first release4 nodes know only the rules of that release.
-func newIdle(t *testing.T, size float64, release4 int) *weighed {
+func newIdle(t *testing.T, size float64, release4 int) *weighed { return newIdleOn(t, 4, size, release4) }
+
+func newIdleOn(t *testing.T, nodes int, size float64, release4 int) *weighed {
 	p := modelPlan(1)
-	p.Faults, p.Size.Nodes, p.zones, p.latency, p.sync, p.release4 = 0, 4, 1, 200*time.Microsecond, time.Millisecond, release4
+	p.Faults, p.Size.Nodes, p.zones, p.latency, p.sync, p.release4 = 0, nodes, 1, 200*time.Microsecond, time.Millisecond, release4
 	p.config.SnapshotLeast, p.config.UnloadAfter, p.settle = 1000, 5*time.Second, time.Hour
 	w := &weighed{modeled: modeled{fleetRun: newWorld(p).newFleet()}, t: t}
 	t.Cleanup(w.destroy)
@@ -149,6 +152,21 @@ func TestHazard306_TheWorkOfAMove(t *testing.T) {
 		if work := newIdle(t, 100, 0).empty(true); work.loads > moves+2 || work.streams > 0 || work.entries > 3*(moves+2) {
 			t.Errorf("about %d moves took %+v", moves, work)
 		}
+	})
+	t.Run("a batch can replace most members of a group", func(t *testing.T) {
+		w := newIdleOn(t, 6, 100, 0)
+		was := w.work()
+		w.must(func(ctx context.Context, api *fleet.Node) (err error) {
+			for _, n := range w.nodes[3:] {
+				err = errors.Join(err, api.Drain(ctx, n.id.String()))
+			}
+			return err
+		})
+		w.Wait(15 * time.Second)
+		if loads := w.work().loads - was.loads; loads > 2*idleGroups { // half of all members leave, and are loaded to be deleted
+			t.Errorf("%d members were loaded", loads)
+		}
+		w.empty(true)
 	})
 	t.Run("the cluster version of release 4 keeps all moves ordinary", func(t *testing.T) {
 		if work := newIdle(t, 100, 1).empty(false); work.requests > 0 || work.loads == 0 {
