@@ -22,6 +22,11 @@ var platformMutants = []Mutant{
 		"JoinOnly: n.cfg.JoinOnly", "JoinOnly: false", "stale_DNS"),
 	onPlatform("founders-do-not-wait-for-dns", "internal/cluster/bootstrap/create.go",
 		"listen += listenForDNS", "listen += 0", "defaults"),
+	{
+		Name: "platform-route-outlives-its-node", Hazard: 390, File: "internal/routing/router/departed.go", Level: ByPlatform,
+		Old: "return !listed || node.State", New: "return listed && node.State",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard390_NoCommandIsSent",
+	},
 }
 
 // onPlatform returns a bug that the simulated platform finds, with its seeds and in one scenario of its test.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
@@ -128,6 +129,9 @@ func (t *fleetWire) CallAsync(to ident.NodeID, body []byte, deadline time.Time, 
 	f := t.m.f
 	if !t.alive() {
 		return
+	}
+	if n := f.byID[to]; f.plan.Platform && n != nil && n.gone && rpc.Operation(body[0]) == rpc.OpCommand {
+		f.result.Counts["commands sent to discarded machines"]++
 	}
 	peer, err := t.peer(to)
 	if err != nil && (err != errLost || f.chance(50)) {

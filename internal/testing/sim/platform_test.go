@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -14,6 +15,29 @@ func TestFleetsHoldOnAPlatform(t *testing.T) {
 	t.Parallel()
 	for seed := range tuning.Runs[uint64](1, 20) {
 		hold(t, PlatformPlan(10+seed))
+	}
+}
+
+func smallPlatform(leaves, runbook bool) *platformRun {
+	p := PlatformPlan(3)
+	p.Size, p.members, p.rooms, p.bank, p.think = Size{Groups: 4}, 3, false, false, time.Second
+	config := platform.Config{Min: 3, Max: 6, Zones: 3, Grace: time.Minute, Leaves: leaves, ReuseAddresses: true}
+	return newWorld(p).newPlatformRun(config, runbook)
+}
+
+func TestHazard390_NoCommandIsSentToANodeThatHasLeft(t *testing.T) {
+	t.Parallel()
+	const misrouted = "commands sent to discarded machines"
+	r := smallPlatform(true, true)
+	r.take(platform.Step{Action: platform.ScaleOut})
+	err := r.callEverything() // so that the new nodes cache routes to the old ones
+	r.take(platform.Step{Action: platform.ScaleIn})
+	r.result.Counts[misrouted] = 0
+	err = errors.Join(err, r.callEverything())
+	sent := r.result.Counts[misrouted]
+	r.finish()
+	if err != nil || r.failure != nil || sent > 0 {
+		t.Errorf("%d %s; error: %v; violation: %v", sent, misrouted, err, r.failure)
 	}
 }
 
@@ -39,10 +63,7 @@ func TestHazard390_APlatformReplacesMachines(t *testing.T) {
 				integration.Only(t)
 			}
 			t.Parallel()
-			p := PlatformPlan(3)
-			p.Size, p.members, p.rooms, p.bank, p.think = Size{Groups: 4}, 3, false, false, time.Second
-			config := platform.Config{Min: 3, Zones: 3, Grace: time.Minute, Leaves: !c.stays, ReuseAddresses: true}
-			r := newWorld(p).newPlatformRun(config, !c.defaults)
+			r := smallPlatform(!c.stays, !c.defaults)
 			r.ttl = c.ttl
 			if c.paused {
 				r.pauseBalancing()
