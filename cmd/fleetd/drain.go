@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
@@ -43,20 +42,4 @@ func shutDown(ctx context.Context, node *fleet.Node, timeout time.Duration, log 
 		log.Warn("the drain was stopped; the remaining members stay, and continue after a restart", append(left, "reason", err)...)
 	}
 	return node.Close() // the node is closed already; Close returns the error of that
-}
-
-// leave stops a node that has --leave-on-shutdown. The exit code 0 tells the platform that the disk can go, so every other end is an error.
-func (s *settings) leave(node *fleet.Node, signals <-chan os.Signal, log *slog.Logger) error {
-	log.Info("leaving the fleet; keep the data directory unless the process exits with 0", "data", s.Data, "timeout", s.DrainTimeout.String())
-	result := make(chan error, 1)
-	err := stopWithin(s.stopLimit(), signals, log, func(ctx context.Context) error {
-		result <- shutDown(ctx, node, max(time.Duration(s.DrainTimeout), time.Nanosecond), log) // a reload may have set it to 0
-		return nil
-	})
-	select {
-	case err := <-result:
-		return err
-	default:
-		return errors.Join(fmt.Errorf("the fleet may still need this node: keep the data directory %s", s.Data), err)
-	}
 }

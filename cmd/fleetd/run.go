@@ -134,11 +134,14 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 		return err
 	}
 	config.SettingWarnings = warnings
-	interrupts := signals
+	start := func(ctx context.Context) (*fleet.Node, error) { return fleet.Open(ctx, config) }
+	var node *fleet.Node
+	var signaled time.Time
 	if s.LeaveOnShutdown {
-		interrupts = nil // only an open node can leave, so a signal waits until then
+		node, signaled, err = s.openToLeave(start, signals)
+	} else {
+		node, err = open(start, signals, log)
 	}
-	node, err := open(func(ctx context.Context) (*fleet.Node, error) { return fleet.Open(ctx, config) }, interrupts, log)
 	if err != nil {
 		if errors.Is(err, httpapi.ErrExposed) {
 			return usageError{fmt.Errorf("--admin %s can be reached from other machines: give --admin-token-file, or listen on 127.0.0.1", s.Admin)}
@@ -156,6 +159,11 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 	}
 	activated := make(chan error, 1)
 	go func() { activated <- node.Activate(ctx, s.Zone) }()
+	if !signaled.IsZero() {
+		awaitActivation(activated)
+		cancel()
+		return s.leave(node, signaled, signals, log)
+	}
 	ticker := time.NewTicker(reportInterval)
 	defer ticker.Stop()
 	looked := make(chan string, 1)
@@ -192,10 +200,14 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 		case got := <-signals:
 			notify("STOPPING=1")
 			log.Info("stopping", "signal", got.String())
+			signaled = time.Now()
+			if s.LeaveOnShutdown && !active {
+				awaitActivation(activated)
+			}
 			cancel() // ends an activation that still waits
 			switch {
 			case s.LeaveOnShutdown:
-				err = s.leave(node, signals, log)
+				err = s.leave(node, signaled, signals, log)
 			case active:
 				err = stop(time.Duration(s.DrainTimeout))
 			default:

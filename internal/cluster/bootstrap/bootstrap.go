@@ -92,6 +92,8 @@ type Bootstrap struct {
 	nameStored atomic.Bool   // see nameKey
 	discarded  atomic.Uint64 // the member of the catalog that discardAhead has given up
 
+	skipsDNSWait atomic.Bool // the deadline of Activate leaves no time for listenForDNS
+
 	lastRestored string // the last Config.Restored of this folder
 
 	following  sync.Mutex // held to follow another catalog, and to start or delete copies; guards replaced

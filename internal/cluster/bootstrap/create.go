@@ -57,6 +57,8 @@ func (b *Bootstrap) findFleet(ctx context.Context) error {
 		return b.create(ident.FleetID(binary.LittleEndian.Uint64(begun)))
 	}
 	speak := b.Exec.Now().Add(waitInSilence)
+	deadline, limited := ctx.Deadline()
+	b.skipsDNSWait.Store(limited && deadline.Sub(b.Peers.Started) < 2*listenFirst+listenForDNS)
 	for {
 		changed := b.Peers.Changed()
 		wait, why := b.listensFor(), ErrListening
@@ -105,7 +107,7 @@ func (b *Bootstrap) listensFor() time.Duration {
 	if b.Local {
 		listen = listenFirstLocal
 	}
-	if slices.ContainsFunc(b.Join, canMove) {
+	if slices.ContainsFunc(b.Join, canMove) && !b.skipsDNSWait.Load() {
 		listen += listenForDNS
 	}
 	return b.Peers.Started.Add(listen).Sub(b.Exec.Now())

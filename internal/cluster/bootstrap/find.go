@@ -54,13 +54,20 @@ func (s search) decide() (join ident.FleetID, obstacle *Obstacle) {
 		switch {
 		case s.self.FleetName != "" && name != s.self.FleetName:
 			// If this may be the intended fleet, whose name is misspelled or not set yet, a new fleet would be a second one.
-			if m.Alive && (sameList || listed && (name == "" || !s.isListed() || s.self.JoinOnly)) {
+			if m.Alive && (sameList || name == "" && len(s.seeds) == 0 || listed && (name == "" || !s.isListed() || s.self.JoinOnly)) {
 				obstacle = s.otherName(m, name)
 			}
 		case sameList || listed:
 			return m.Fleet, nil
-		case s.self.FleetName != "" || s.hasNoAlternative():
+		case s.self.FleetName != "" && (s.self.JoinOnly || !s.listening && !s.isListed()), s.hasNoAlternative():
 			join = m.Fleet
+		case s.self.FleetName != "":
+			if m.Alive { // two fleets may have been given the same name
+				obstacle = &Obstacle{
+					fmt.Sprintf("a fleet that is also named %q has contacted it, but has another join list and no node at this node's join addresses", name),
+					fmt.Sprintf("to join that fleet, add %s to --join or use --join-only; to create a new fleet, give it another name", m.Addr),
+				}
+			}
 		case m.Alive && !s.allListedAnswer():
 			obstacle = &Obstacle{
 				fmt.Sprintf("fleet %s has contacted it, but has another join list and no node at this node's join addresses", m.Fleet),

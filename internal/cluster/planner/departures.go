@@ -13,10 +13,14 @@ import (
 // hurried: they begin first, in slots of their own, which neither slow calls nor other moves can take away.
 
 const (
-	// hurriedPlaces is the least number of places for hurried moves. More would only lengthen the queues in which calls wait.
+	// hurriedPlaces is the least number of places for hurried moves, and leavingPlaces the same while a node leaves for good. With more
+	// places, more moves share each sync, but calls wait in longer queues.
 	hurriedPlaces = 256
+	leavingPlaces = 640
 	// hurriedBatched is how many hurried groups move in batches at a time. If their batches fail, they all move one by one.
 	hurriedBatched = 3 * lumpGroups
+	// hurriedStuckAfter is how long a hurried move may make no progress before it gets other receivers, if there are any.
+	hurriedStuckAfter = 10 * time.Second
 	// hurriedTrust limits Limits.TrustAfter while a node leaves for good. Even a node that has just restarted is safer than that one.
 	hurriedTrust = 2 * time.Second
 )
@@ -46,6 +50,16 @@ func (ds departures) among(members []catalog.Member) (how catalog.Departure) {
 		how = max(how, ds[m.Node])
 	}
 	return how
+}
+
+// places returns the least number of places for hurried moves.
+func (ds departures) places() int {
+	for _, how := range ds {
+		if how == catalog.Leaving {
+			return leavingPlaces
+		}
+	}
+	return hurriedPlaces
 }
 
 // of returns the most urgent departure among the nodes that have a replica of a group, or are getting one.

@@ -37,13 +37,13 @@ func (f *fleet) decideFor(d time.Duration) (last Decision) {
 }
 
 func TestHazard390_WhatSlowsADeparture(t *testing.T) {
-	const fullSpeed = 4 + hurriedPlaces
+	const hurried, fullSpeed = 4 + hurriedPlaces, 4 + leavingPlaces
 	for _, c := range []struct {
 		obstacle          string
 		prepare           func(*fleet)
 		stopping, leaving int
 	}{
-		{"slow calls", func(f *fleet) { f.calls = []Calls{{1000, 900}} }, fullSpeed, fullSpeed},
+		{"slow calls", func(f *fleet) { f.calls = []Calls{{1000, 900}} }, hurried, fullSpeed},
 		{"a pause", (*fleet).pauseMoves, 0, fullSpeed},
 		{"a limit", func(f *fleet) { f.set("moves", "2") }, 2, fullSpeed},
 		{"a restart of the receiver", func(f *fleet) { f.join(4, "z0") }, 0, fullSpeed},
@@ -52,11 +52,11 @@ func TestHazard390_WhatSlowsADeparture(t *testing.T) {
 				lead := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: g.TargetNodes(), Preferred: 2, Cause: placement.Cause{Kind: placement.Lead}}
 				f.apply(&catalog.SetTargets{Targets: []catalog.Target{lead}})
 			}
-		}, fullSpeed, fullSpeed},
+		}, hurried, fullSpeed},
 	} {
 		for how, want := range map[catalog.Departure]int{catalog.Stopping: c.stopping, catalog.Leaving: c.leaving} {
 			f := newFleet(t, 4, 1, 0)
-			f.addOn("g", 300, 1, 2, 3)
+			f.addOn("g", 700, 1, 2, 3)
 			f.size = func(ident.GroupID) int64 { return 1000 }
 			c.prepare(f)
 			f.depart(how, 1)
@@ -127,5 +127,28 @@ func TestHazard390_AMoveGivesUpAnUnavailableReceiver(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestHazard390_AHurriedMoveBypassesAReceiverWithoutProgress(t *testing.T) {
+	f := newFleet(t, 4, 1, 0)
+	f.addOn("g", 1, 1, 2, 3)
+	f.depart(catalog.Leaving, 1)
+	id := f.do().Targets[0].Group
+	f.lag, f.lagging = map[ident.GroupID]uint64{id: 5}, map[ident.GroupID][]ident.NodeID{id: {4}}
+	if f.decideFor(2 * hurriedStuckAfter); f.loads()[4] != 1 {
+		t.Fatalf("the only receiver was given up: %v", f.loads())
+	}
+	f.join(5, "z0")
+	if f.decideFor(time.Second); f.loads()[5] != 1 || f.loads()[4] != 0 {
+		t.Fatalf("the new node is not used: %v", f.loads())
+	}
+	f.depart(catalog.Stopping, 4)
+	if f.decideFor(time.Second); f.state(4) != placement.Draining {
+		t.Errorf("the former receiver is %s, although it may have been promoted", f.state(4))
+	}
+	f.settle()
+	if f.do(); f.state(4) != placement.Inactive {
+		t.Errorf("the former receiver is %s after the move", f.state(4))
 	}
 }

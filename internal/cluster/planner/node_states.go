@@ -2,8 +2,10 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -29,7 +31,7 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 			break
 		}
 		return placement.Active, "it is heard again"
-	case node.State == placement.Draining && d.Catalog.NumHosted(node.ID) == 0 && len(d.Catalog.EffectsOn(node.ID)) == 0:
+	case node.State == placement.Draining && d.Catalog.NumHosted(node.ID) == 0 && len(d.Catalog.EffectsOn(node.ID)) == 0 && !d.mayStillVote(node.ID):
 		if node.Departure() == catalog.Leaving {
 			return placement.Inactive, node.Reason
 		}
@@ -41,6 +43,14 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 		}
 	}
 	return node.State, ""
+}
+
+// mayStillVote reports whether a running node was the receiver of a move that got another target. It may have been promoted by then.
+func (d *decision) mayStillVote(id ident.NodeID) bool {
+	return d.hears(id) && slices.ContainsFunc(d.Catalog.Unsettled(), func(g *catalog.Group) bool {
+		_, named := catalog.MemberOn(g.Named, id)
+		return named && !d.lacksQuorum(g)
+	})
 }
 
 // awaitTrust asks for another decision when the nodes that returned a short while ago may get members.

@@ -95,7 +95,7 @@ func (p *pace) follow(d *decision, t *tracker) room {
 
 	r := room{pace: p, limit: limit}
 	r.paced = pool{any: limit, places: int(p.places), atOnce: max(firstPlaces, int(p.places)/startShare), fixed: d.limits.Moves > 0}
-	r.hurried = pool{any: max(limit, new(Limits).MovesFor(len(d.nodes))), places: max(int(p.places), hurriedPlaces), atOnce: hurriedPlaces}
+	r.hurried = pool{any: max(limit, new(Limits).MovesFor(len(d.nodes))), places: max(int(p.places), d.departures.places()), atOnce: hurriedPlaces}
 	r.members, r.leads = d.onTheMove(t, func(g *catalog.Group) { r.poolFor(d.hurries(g, g.Cause.Kind)).count(p.taken[g.ID]) })
 	r.paced.lump = p.lumps.due(d.Now, r.paced.batched, p.least == firstPlaces)
 	if r.hurried.batched <= hurriedBatched-lumpGroups {

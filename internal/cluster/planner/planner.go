@@ -23,6 +23,8 @@ type View struct {
 	// Lag is how many entries the new members of a group still lack. It has the groups of the
 	// last Decision.Inspect whose leaders answered.
 	Lag map[ident.GroupID]uint64
+	// Lagging has the nodes of the new members that lack entries.
+	Lagging map[ident.GroupID][]ident.NodeID
 	// Copying has those of the same groups whose new members are getting a snapshot, or wait behind one that makes progress.
 	Copying map[ident.GroupID]bool
 	// Sizes are the bytes of the groups of the last Decision.Measure, as far as their nodes answered. See also InBatch.

@@ -66,28 +66,53 @@ func (d *decision) redirect(g *catalog.Group) bool {
 		d.takeBack(g, 0) // the hold allows no other move, but a drain may need the slot
 		return d.taken[g.ID]
 	}
-	isDamaged := func(id ident.NodeID) bool {
-		m, _ := g.MemberOn(id)
-		return slices.Contains(d.Damaged[g.ID], m) || g.Cause.Kind == placement.Damaged && g.Cause.From == id
+	t, ok := d.targetWithout(g, isUnavailable)
+	if ok {
+		d.target(t)
+	}
+	return ok
+}
+
+// bypassLagging replaces the receivers of a hurried move that answer but make no progress, and reports whether it has. They may only be
+// overloaded, so the move goes on unless other nodes can take their place.
+func (d *decision) bypassLagging(g *catalog.Group) bool {
+	lags := func(m catalog.Member) bool {
+		return slices.Contains(d.Lagging[g.ID], m.Node) && !slices.Contains(g.Configured(), m)
+	}
+	if !slices.ContainsFunc(g.Target, lags) {
+		return false
+	}
+	t, ok := d.targetWithout(g, lags)
+	if !ok || len(t.Members) < len(g.Target) || slices.ContainsFunc(t.Members, func(id ident.NodeID) bool { return d.departures[id] != catalog.Unhurried }) {
+		return false
+	}
+	d.target(t)
+	return true
+}
+
+// targetWithout plans a moving group again without some of its receivers.
+func (d *decision) targetWithout(g *catalog.Group, isUnavailable func(catalog.Member) bool) (catalog.Target, bool) {
+	isUnfit := func(id ident.NodeID) bool {
+		m, known := g.MemberOn(id)
+		return known && isUnavailable(m) || slices.Contains(d.Damaged[g.ID], m) || g.Cause.Kind == placement.Damaged && g.Cause.From == id
 	}
 	from := placementGroup(g, d.Catalog.Usage())
 	from.Members = nil
 	for _, m := range slices.Concat(g.Configured(), g.Target) {
-		if !isUnavailable(m) && !isDamaged(m.Node) && !slices.Contains(from.Members, m.Node) {
+		if !isUnfit(m.Node) && !slices.Contains(from.Members, m.Node) {
 			from.Members = append(from.Members, m.Node)
 		}
 	}
-	t, changed := d.planOne(from, isDamaged)
+	t, changed := d.planOne(from, isUnfit)
 	if !changed {
 		t = placement.Target{Members: from.Members, Leader: from.Leader}
 	}
 	if len(t.Members) == 0 || len(t.Members) > g.Replicas || slices.ContainsFunc(t.Members, d.unknown) {
-		return false // placement leaves a group alone if most of its members are dead or damaged
+		return catalog.Target{}, false // placement leaves a group alone if most of its members are dead or damaged
 	}
 	if !slices.Contains(t.Members, t.Leader) {
 		t.Leader = 0
 	}
 	cause := placement.Cause{Kind: g.Cause.Kind, From: g.Cause.From, To: t.Cause.To}
-	d.target(catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: t.Members, Preferred: t.Leader, Cause: cause})
-	return true
+	return catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: t.Members, Preferred: t.Leader, Cause: cause}, true
 }

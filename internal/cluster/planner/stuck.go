@@ -56,7 +56,11 @@ func (p *Planner) takeBackStuck(d *decision) {
 			continue
 		}
 		began := time.Unix(0, g.Since)
-		if at := began.Add(stuckAfter / lateAfter); at.After(d.log) {
+		limit, hurried := stuckAfter, d.hurries(g, g.Cause.Kind)
+		if hurried {
+			limit = min(stuckAfter, hurriedStuckAfter)
+		}
+		if at := began.Add(limit / lateAfter); at.After(d.log) {
 			d.wakeAtLog(at)
 			continue
 		}
@@ -81,16 +85,19 @@ func (p *Planner) takeBackStuck(d *decision) {
 				l.lag, l.known = lag, true
 			}
 		}
+		if hurried && seen && d.log.Sub(l.since) >= limit && !d.paused(g) && d.bypassLagging(g) {
+			continue
+		}
 		// A hopeless move is not taken back here, because a plan gives it a new target.
 		if seen && !l.since.Add(stuckAfter).After(d.log) && !d.paused(g) && !d.hopeless(g) {
 			d.takeBack(g, stuckAfter<<min(g.Failures, maxDoublings))
 			continue
 		}
-		if next := l.inspected.Add(d.limits.InspectEvery()); !next.After(d.log) {
+		if next := l.inspected.Add(limit / inspectEvery); !next.After(d.log) {
 			l.inspected = d.log
 			d.Inspect = append(d.Inspect, id)
 		}
-		d.wakeAtLog(l.inspected.Add(d.limits.InspectEvery()))
+		d.wakeAtLog(l.inspected.Add(limit / inspectEvery))
 		late[id] = l
 	}
 	p.progress = late

@@ -117,6 +117,9 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			}
 			r.CatalogChanged(c)
 			limits, _ := planner.FromSettings(c.Settings(), r.Limits)
+			if (limits.FixedSnapshotsOut || limits.FixedSnapshotsIn) && slices.ContainsFunc(c.Nodes(), isLeaving) {
+				limits.FixedSnapshotsOut, limits.FixedSnapshotsIn = false, false // small groups must not queue up
+			}
 			r.Snapshots.LimitSnapshots(snapshotlimit.Limit{Count: limits.SnapshotsOut, All: limits.FixedSnapshotsOut}, snapshotlimit.Limit{Count: limits.SnapshotsIn, All: limits.FixedSnapshotsIn})
 			r.snapshotsFixed.Store(limits.FixedSnapshotsOut || limits.FixedSnapshotsIn)
 			groups, nodes, index, complete := c.Changes(seen)
@@ -166,6 +169,10 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			return
 		}
 	}
+}
+
+func isLeaving(node catalog.Node) bool {
+	return node.State == placement.Draining && node.Departure() == catalog.Leaving
 }
 
 // mayHaveToMove returns the groups that may need a step, or have ended and the catalog does not know. Most members of a node may be unloaded,

@@ -77,8 +77,9 @@ type planning struct {
 // once gathers what the planner needs to know, and carries out its decision. It returns how long to wait.
 func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 	v := planner.View{Catalog: c, Limits: p.Limits, Hearing: p.hearing(c), Took: p.took,
-		Missed: p.missed(ctx, c, p.confirm), Lag: p.lag(ctx, c, p.inspect), Copying: p.copying(ctx, c, p.inspect), Sizes: p.sizes(ctx, c, p.measure),
+		Missed: p.missed(ctx, c, p.confirm), Copying: p.copying(ctx, c, p.inspect), Sizes: p.sizes(ctx, c, p.measure),
 		Calls: p.calls.take(), Transferred: int(p.transferred.Swap(0))}
+	v.Lag, v.Lagging = p.lag(ctx, c, p.inspect)
 	if now := p.Exec.Now(); now.Sub(p.damagedAt) >= damagedEvery || len(p.damaged) > 0 && now.Sub(p.damagedAt) >= planEvery {
 		p.damaged, p.damagedAt = p.damagedMembers(ctx), now
 	}
@@ -161,7 +162,9 @@ func (r *Reconciler) CarryOut(ctx context.Context, c *catalog.Machine, d *planne
 				continue // the group was removed or changed meanwhile
 			}
 			e := view.Event{Kind: "move_started", Detail: t.Cause.Kind.String() + ": " + planner.CauseText(t.Cause, ns)}
-			if t.Back {
+			if t.Back && t.Cooldown == 0 {
+				e.Kind, e.Detail = "move_failed", "its receiver is unavailable: the move is taken back"
+			} else if t.Back {
 				e.Kind, e.Detail = "move_failed", fmt.Sprintf("no progress for %s: the move is taken back; see the members of the group for the reason", d.Report.Limits.StuckAfter)
 			}
 			if g, ok := c.GroupByID(t.Group); ok {
@@ -215,13 +218,13 @@ func (r *Reconciler) answering() []ident.NodeID {
 	return append(slices.DeleteFunc(r.Peers.Active(), r.isSilent), r.ID)
 }
 
-// lag asks the leaders of groups how far behind their new members are. Leaders that do not answer are left out.
-func (r *Reconciler) lag(ctx context.Context, c *catalog.Machine, groups []ident.GroupID) map[ident.GroupID]uint64 {
+// lag asks the leaders of groups how far behind their new members are, and on which nodes. Leaders that do not answer are left out.
+func (r *Reconciler) lag(ctx context.Context, c *catalog.Machine, groups []ident.GroupID) (map[ident.GroupID]uint64, map[ident.GroupID][]ident.NodeID) {
 	if len(groups) == 0 {
-		return nil
+		return nil, nil
 	}
 	var mu sync.Mutex
-	lag := make(map[ident.GroupID]uint64)
+	lag, lagging := make(map[ident.GroupID]uint64), make(map[ident.GroupID][]ident.NodeID)
 	_ = r.Exec.Each(len(groups), replicastatus.Parallel, func(i int) error {
 		g, ok := c.GroupByID(groups[i])
 		if !ok {
@@ -232,15 +235,16 @@ func (r *Reconciler) lag(ctx context.Context, c *catalog.Machine, groups []ident
 			return nil
 		}
 		var largest uint64
+		var nodes []ident.NodeID
 		for _, m := range report.Members {
-			if _, wanted := catalog.MemberOn(g.Target, m.Node); wanted && m.Role == "learner" {
-				largest = max(largest, m.Lag)
+			if _, wanted := catalog.MemberOn(g.Target, m.Node); wanted && m.Role == "learner" && m.Lag > 0 {
+				largest, nodes = max(largest, m.Lag), append(nodes, m.Node)
 			}
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		lag[g.ID] = largest
+		lag[g.ID], lagging[g.ID] = largest, nodes
 		return nil
 	})
-	return lag
+	return lag, lagging
 }

@@ -42,7 +42,7 @@ func (r *Reconciler) copying(ctx context.Context, c *catalog.Machine, groups []i
 	}
 	limits, _ := planner.FromSettings(c.Settings(), r.Limits)
 	sends, receives := make(map[ident.NodeID]bool), make(map[ident.NodeID]bool)
-	askAll(ctx, r, append(r.Peers.Active(), r.ID), rpc.EncodeRequest(rpc.OpCopying, limits.InspectEvery()), func(from ident.NodeID, copies []traffic.Copy) {
+	askAll(ctx, r, r.answering(), rpc.EncodeRequest(rpc.OpCopying, limits.InspectEvery()), func(from ident.NodeID, copies []traffic.Copy) {
 		for _, one := range copies {
 			sends[from], receives[one.To] = true, true
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -20,6 +21,8 @@ const (
 	leaveRetry = 100 * time.Millisecond
 	// leaveStepTimeout limits one step, so that the log and the final error have a recent reason.
 	leaveStepTimeout = 5 * time.Second
+	// retryWindow is how long the node stays for a group that has ended, and so cannot move. It is the default timeout of a call.
+	retryWindow = 10 * time.Second
 	// leaveWarnEvery is how often the log says why the node has not left. The process may be killed before it can report an error.
 	leaveWarnEvery = 10 * time.Second
 )
@@ -59,6 +62,7 @@ type leave struct {
 	*Drainer
 	progress func(view.DrainProgress)
 	reported *view.DrainProgress
+	emptyAt  time.Time // when only ended groups were left
 }
 
 // pause returns how long to wait before the next step. Finding the progress takes more work the more replicas are left.
@@ -92,6 +96,9 @@ func (l *leave) step(ctx context.Context) error {
 	if held := l.replicas(c); held > 0 {
 		return fmt.Errorf("replicas that their groups have not released: %d", held)
 	}
+	if l.answersRetries(c) {
+		return errors.New("groups have just ended here, and their callers may still retry")
+	}
 	if err := l.checkVote(ctx, c); err != nil {
 		return err
 	}
@@ -118,9 +125,9 @@ func (l *leave) drain(ctx context.Context, me *catalog.Node) error {
 		return err
 	}
 	if l.progress != nil && (l.reported == nil || !sameProgress(p, *l.reported)) {
-		l.reported = &p
 		l.progress(p)
 	}
+	l.reported = &p
 	switch reasons := slices.Concat(p.Blocked, p.Later); {
 	case p.Done:
 		return nil
@@ -141,6 +148,30 @@ func (l *leave) replicas(c *catalog.Machine) (count int) {
 		}
 	}
 	return count
+}
+
+// answersRetries reports whether a group has ended here within retryWindow, and has no majority without the nodes that drain.
+func (l *leave) answersRetries(c *catalog.Machine) bool {
+	if l.emptyAt.IsZero() {
+		l.emptyAt = l.Exec.Now()
+	}
+	if l.Exec.Now().Sub(l.emptyAt) >= retryWindow { // the catalog's time may be ahead of the clocks
+		return false
+	}
+	recent := l.Router.Clock.Now().Add(-retryWindow).UnixNano()
+	return slices.ContainsFunc(l.Directory.Hosted(), func(h engine.Hosted) bool {
+		e, ended := c.Ended(h.Group)
+		if !ended || e.Since < recent {
+			return false
+		}
+		staying := 0
+		for _, id := range e.Nodes {
+			if node, listed := c.Node(id); listed && node.State == placement.Active {
+				staying++
+			}
+		}
+		return 2*staying <= len(e.Nodes)
+	})
 }
 
 var errVotes = errors.New("no other node has taken over its vote in the catalog")
