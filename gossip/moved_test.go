@@ -33,3 +33,16 @@ func TestHazard421_AFleetFollowsItsJoinNames(t *testing.T) {
 		return len(steps) == 0
 	})
 }
+
+func TestACrashedNodeDoesNotHideTheFreshOneAtItsAddress(t *testing.T) {
+	const own, other = "127.0.0.1:1", "127.0.0.1:2"
+	g := &Gossip{addr: own, meta: Meta{Node: 1}, seeds: []seed{{resolved: []string{own}}, {resolved: []string{other}}}}
+	g.members.Store(&[]Member{
+		{Meta: Meta{Node: 2}, Addr: other, Alive: true},
+		{Meta: Meta{Node: 3, Fleet: 7}, Addr: own, Alive: true},
+		{Meta: Meta{Node: 4, Fleet: 7}, Addr: other, Alive: true},
+	})
+	if seeds := g.Seeds(); seeds[0] != (Seed{Node: 1}) || seeds[1] != (Seed{Node: 2}) {
+		t.Errorf("the join list leads to %+v", seeds)
+	}
+}

@@ -128,7 +128,7 @@ func (g *Gossip) Seeds() []Seed {
 	at := map[string]ident.NodeID{g.addr: g.meta.Node}
 	fleetAt, anyFleet := map[string]ident.FleetID{g.addr: g.meta.Fleet}, g.meta.Fleet
 	for _, m := range g.listed() {
-		if m.Alive {
+		if hasFresh := at[m.Addr] != 0 && fleetAt[m.Addr] == 0; m.Alive && !hasFresh { // a crashed predecessor seems alive for a while
 			at[m.Addr] = m.Node
 			fleetAt[m.Addr], anyFleet = m.Fleet, cmp.Or(anyFleet, m.Fleet)
 		}

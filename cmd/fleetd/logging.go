@@ -60,7 +60,7 @@ var inFlags = strings.NewReplacer(
 	"Config.AdvertiseGossip", "--advertise-gossip", "Config.AdvertiseListen", "--advertise-listen",
 	"Config.TLSFiles", "--tls-cert, --tls-key, --tls-ca", "Config.AdminTLSFiles", "--admin-tls", "Config.AdminToken", "--admin-token-file",
 	"Config.AdminHosts", "--admin-hosts", "Config.AdminMaxWatches", "--admin-max-watches", "Config.Keys", "--gossip-keys-file", "Config.Insecure", "--insecure",
-	"Config.FleetName", "--fleet", "Config.JoinOnly", "--join-only",
+	"Config.FleetName", "--fleet", "Config.JoinOnly", "--join-only", "Config.LeaveOnShutdown", "--leave-on-shutdown",
 	"Config.DataDir", "--data", "Config.InMemory", "--in-memory", "Config.Name", "--name", "Config.Join", "--join",
 	"Config.Gossip", "--gossip", "Config.Listen", "--listen", "Config.Admin", "--admin",
 	"Config.Restored", "--restored", "Config.SharedCertificate", "--tls-shared", "Config.Local", "--local",

@@ -77,6 +77,7 @@ func closestVariable(name string, known []string) string {
 }
 
 func hasWordsOf(name, other string) bool {
+	name, other = strings.TrimPrefix(name, variablePrefix), strings.TrimPrefix(other, variablePrefix)
 	words := strings.Split(name, "_")
 	return !slices.ContainsFunc(strings.Split(other, "_"), func(word string) bool { return !slices.Contains(words, word) })
 }

@@ -94,6 +94,10 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused 
 			Remedy: "a newer program set them: run it on every node, or set them anew"})
 	}
 	v.State, v.Why = balanceState(&v, r, helpless)
+	stranded := slices.ContainsFunc(r.Problems, func(p placement.Problem) bool { return p.Kind == placement.Stranded })
+	if stranded && helpless != "" && v.State != view.BalanceStuck {
+		v.Why += "; a drain cannot finish: " + helpless
+	}
 	var back, gone []string
 	for _, node := range c.Nodes() {
 		if node.State == placement.Suspect && hears(node.ID) {

@@ -144,6 +144,9 @@ func (in *Inspector) gossipProblems() []view.Problem {
 		}}
 	}
 	nodes := slices.DeleteFunc(in.Peers.Gossip.WithoutUDP(), func(id ident.NodeID) bool {
+		if m, known := in.Peers.Gossip.Member(id); !known || m.Fleet != in.Peers.Gossip.Self().Fleet {
+			return true // a stranger at a reused address need not answer
+		}
 		l, _ := in.Health.Links().To(id)
 		return l.IsBad() || l.Avoided // such a link loses TCP packets too, or has lately
 	})

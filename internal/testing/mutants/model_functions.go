@@ -65,8 +65,12 @@ var functionMutants = []Mutant{
 		"if errors.Is(err, ErrNoGroup) {", "if errors.Is(err, ErrNoGroup) && OutcomeOf(err) == Final {", "Simulator", "functions,added,ending,keys"),
 	foundByModel("function-runs-beside-release-5", "internal/routing/router/trial.go",
 		"\t\t\treturn upgrading\n", "\t\t\treturn nil\n", "Simulator", "functions,bursts,upgrades"),
-	foundByModel("function-conflicts-with-its-own-query-of-an-absent-object", "internal/state/rsm/try.go",
-		"len(t.Steps) > 1 && t.Steps[0].Query {", "false {", "GrouptestTables", "functions"),
+	{
+		Name: "function-conflicts-with-its-own-query-of-an-absent-object", Hazard: 234, File: "internal/state/rsm/try.go", Level: ByTest,
+		Old: "len(t.Steps) > 1 && t.Steps[0].Query {", New: "false {",
+		Why:      "the function only runs again, which the model allows",
+		CaughtBy: "./fleet -run ^TestHazard234_QueriesOfAnAbsentObject",
+	},
 	{
 		Name: "function-range-lacks-its-last-row", Hazard: 234, File: rowReads, Level: ByTest,
 		Why: "a command of the model seldom changes only the row at which a function's loop has stopped",
