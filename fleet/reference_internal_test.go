@@ -214,6 +214,7 @@ var (
 		"fleet.ErrNoFleet":         "None of the join addresses led to a fleet in time",
 		"fleet.ErrIdentity":        "Another process has this node's identity, or its data directory was rolled back",
 		"fleet.ErrEraseIncomplete": "Some nodes have not erased their files yet, and will do so when they can",
+		"fleet.ErrStillNeeded":     "A node could not leave the fleet in time; keep its data directory",
 		"client.ErrUnreachable":    "The client cannot connect to any node",
 		"client.ErrForbidden":      "The token is invalid, or does not allow the call",
 		"client.ErrClosed":         "The client was closed",

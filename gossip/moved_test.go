@@ -36,7 +36,8 @@ func TestHazard421_AFleetFollowsItsJoinNames(t *testing.T) {
 
 func TestACrashedNodeDoesNotHideTheFreshOneAtItsAddress(t *testing.T) {
 	const own, other = "127.0.0.1:1", "127.0.0.1:2"
-	g := &Gossip{addr: own, meta: Meta{Node: 1}, seeds: []seed{{resolved: []string{own}}, {resolved: []string{other}}}}
+	g := new(Gossip)
+	g.addr, g.meta, g.seeds = own, Meta{Node: 1}, []seed{{resolved: []string{own}}, {resolved: []string{other}}}
 	g.members.Store(&[]Member{
 		{Meta: Meta{Node: 2}, Addr: other, Alive: true},
 		{Meta: Meta{Node: 3, Fleet: 7}, Addr: own, Alive: true},

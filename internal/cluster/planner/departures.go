@@ -21,6 +21,8 @@ const (
 	hurriedBatched = 3 * lumpGroups
 	// hurriedStuckAfter is how long a hurried move may make no progress before it gets other receivers, if there are any.
 	hurriedStuckAfter = 10 * time.Second
+	// hurriedRemeasure is how soon the nodes are asked again for sizes that they have not given. Few groups of unknown size move at a time.
+	hurriedRemeasure = 2 * time.Second
 	// hurriedTrust limits Limits.TrustAfter while a node leaves for good. Even a node that has just restarted is safer than that one.
 	hurriedTrust = 2 * time.Second
 )

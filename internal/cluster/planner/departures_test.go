@@ -152,3 +152,14 @@ func TestHazard390_AHurriedMoveBypassesAReceiverWithoutProgress(t *testing.T) {
 		t.Errorf("the former receiver is %s after the move", f.state(4))
 	}
 }
+
+func TestHazard390_ALostAnswerAboutSizesDoesNotSlowADeparture(t *testing.T) {
+	f := newFleet(t, 4, 1, 0)
+	f.addOn("g", 50, 1, 2, 3)
+	f.depart(catalog.Stopping, 1)
+	f.decideFor(time.Second)
+	f.size = func(ident.GroupID) int64 { return 1000 }
+	if f.decideFor(2 * hurriedRemeasure); f.moving() != 50 {
+		t.Errorf("%d groups move", f.moving())
+	}
+}

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"maps"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -148,6 +149,8 @@ func (p *pace) noteSizes(d *decision) {
 	if len(p.asked) == 0 {
 		if d.Now.Sub(p.needsAt) > sizesLife {
 			p.needs = nil
+		} else if len(d.departures) > 0 && d.Now.Sub(p.needsAt) > hurriedRemeasure {
+			maps.DeleteFunc(p.needs, func(_ ident.GroupID, places int) bool { return places == 0 })
 		}
 		return
 	}

@@ -17,9 +17,12 @@ import (
 // group. Its leader computes the configuration from the list of nodes.
 func (r *Reconciler) catalogTarget(c *catalog.Machine, s *consensus.Status) target {
 	limits, _ := planner.FromSettings(c.Settings(), r.Limits)
-	return catalogTarget(c, s, r.Peers.Hears, func(voter consensus.MemberID, answers bool) bool {
+	t := catalogTarget(c, s, r.Peers.Hears, func(voter consensus.MemberID, answers bool) bool {
 		return r.silent.note(s.Term, voter, answers, r.Exec.Now()) > limits.StuckAfter
 	})
+	cannotStore := func(m consensus.Member) bool { return r.Health.DiskFull(ident.NodeID(m.Node)) }
+	t.demotesActive = t.demotesActive && !slices.ContainsFunc(t.voters, cannotStore) // waiting for that one would never end
+	return t
 }
 
 // catalogTarget makes every registered node a member and some of them voters. A node whose member has not caught up is not
@@ -79,6 +82,11 @@ func catalogTarget(c *catalog.Machine, s *consensus.Status, hears func(ident.Nod
 	for _, id := range chosen {
 		votes[id] = true
 	}
+	isDemoted := func(n placement.Node) bool {
+		return n.State == placement.Active && !votes[n.ID] && slices.Contains(voting, n.ID)
+	}
+	isDoubtful := func(n placement.Node) bool { return n.State != placement.Active && votes[n.ID] }
+	t.demotesActive = slices.ContainsFunc(candidates, isDemoted) && !slices.ContainsFunc(candidates, isDoubtful)
 	for _, node := range candidates {
 		m := consensus.Member{ID: consensus.MemberID(memberOf[node.ID]), Node: uint64(node.ID)}
 		if votes[node.ID] {

@@ -137,3 +137,22 @@ func TestSilentVoters(t *testing.T) {
 		}
 	}
 }
+
+// One of five voters leaves, so a second one loses its vote. Gossip does not know yet that a third one has crashed.
+func TestTheCatalogDoesNotShrinkOntoACrashedVoter(t *testing.T) {
+	c, s, apply := catalogOn(t, 5, 5)
+	apply(&catalog.SetNodeState{ID: 5, To: placement.Draining})
+	all := func(ident.NodeID) bool { return true }
+	lost := func(consensus.MemberID, bool) bool { return false }
+	next := func(hears func(ident.NodeID) bool) step {
+		return nextStep(s, catalogTarget(c, s, hears, lost), 1, hears, hears, ident.NodeID.String)
+	}
+	crashed := catalogTarget(c, s, all, lost).voters[2]
+	s.Members[crashed.ID-1].RecentlyActive = false
+	if step := next(all); step.kind != stepWait {
+		t.Errorf("before gossip knows: %s", step)
+	}
+	if step := next(func(id ident.NodeID) bool { return uint64(id) != crashed.Node }); !slices.Contains(step.change.Demote, crashed.ID) {
+		t.Errorf("when gossip knows: %s", step)
+	}
+}

@@ -17,6 +17,7 @@ type target struct {
 	preferred        ident.NodeID // should lead; 0 for any
 	provisional      bool         // a node is still catching up: the target may change when it has
 	sizedByNodes     bool         // it has as many voters as the nodes that answer allow, and not as an operator asked for
+	demotesActive    bool         // it takes the vote from a healthy node, so it must not rely on one that has just died
 }
 
 func targetOf(g *catalog.Group) target {
@@ -133,7 +134,7 @@ func nextStep(s *consensus.Status, t target, self ident.NodeID, mayLead, hears f
 			kind: stepChange, change: change, reason: describeChange(cfg, promote, remove, demote, name),
 			voters: votersAfter(cfg, change), required: promote,
 		}
-		if t.sizedByNodes && len(t.voters) > len(cfg.Voters) {
+		if t.sizedByNodes && len(t.voters) > len(cfg.Voters) || t.demotesActive {
 			next.required = next.voters // a voter that has just died must not raise the quorum
 		}
 		if !next.answered(s, 0) {
