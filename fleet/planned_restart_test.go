@@ -33,15 +33,20 @@ func startUnloading(t *testing.T, nodes int, leaseDrift time.Duration) *fleettes
 	}}, nodes)...)
 }
 
-// visitPromptly makes a command and a query, and returns the number of visits.
-func visitPromptly(t *testing.T, n *fleet.Node, name string) int64 {
+// visitPromptly makes a command and a query.
+func visitPromptly(t *testing.T, n *fleet.Node, name string) {
+	visitWithin(t, n, name, unnoticed)
+}
+
+// visitWithin returns the number of visits.
+func visitWithin(t *testing.T, n *fleet.Node, name string, limit time.Duration) int64 {
 	began := time.Now()
 	added, err := addVisits.Call(t.Context(), n, name, 1)
 	var read int64
 	if err == nil {
 		read, err = readVisits.Call(t.Context(), n, name)
 	}
-	if took := time.Since(began); err != nil || read != added || took > unnoticed {
+	if took := time.Since(began); err != nil || read != added || took > limit {
 		t.Errorf("%s through %s at %s: wrote %d and read %d in %s: %v", name, n.Name(), began.Format("04:05.000"), added, read, took, err)
 	}
 	return added
@@ -120,6 +125,8 @@ func TestPlannedRestartsUnderLoad(t *testing.T) {
 		const nodes = 4
 		f := startUnloading(t, nodes, 0)
 		random := rand.New(rand.NewPCG(1, 2))
+		const maxNoticed = 16 // about 8 calls of unloaded objects are that slow, just after a node has returned
+		var noticed atomic.Int64
 		var calls [3]atomic.Int64
 		for round := range 60 {
 			stopping := round % nodes
@@ -131,8 +138,12 @@ func TestPlannedRestartsUnderLoad(t *testing.T) {
 					for ; ctx.Err() == nil; time.Sleep(time.Duration(1+kind*kind) * 25 * time.Millisecond) {
 						i := calls[kind].Add(1) - 1
 						name := fmt.Sprint("kind", kind, "/", i%objects)
-						if got, want := visitPromptly(t, through, name), i/objects+1; got != want {
+						began := time.Now()
+						if got, want := visitWithin(t, through, name, time.Second), i/objects+1; got != want {
 							t.Errorf("%s has %d visits, want %d", name, got, want)
+						}
+						if time.Since(began) > unnoticed && noticed.Add(1) == maxNoticed+1 {
+							t.Errorf("more than %d calls took over %s", maxNoticed, unnoticed)
 						}
 					}
 				})

@@ -16,6 +16,7 @@ var operationPages = part{
 			{path: "docs/operations/background-work.md"},
 			{path: "docs/operations/application-bugs.md"},
 			{path: "docs/operations/placement.md"},
+			{path: "docs/operations/replace.md"},
 			{path: "docs/operations/regions.md"},
 			{path: "docs/alerts.md"},
 			{path: "docs/operations/console.md"},

@@ -13,7 +13,7 @@ var referencePages = part{
 	notRun: map[string][]string{
 		"only names a command": {
 			"fleetctl catalog recover", "fleetctl group add", "fleetctl group recover", "fleetctl group show", "fleetctl node check",
-			"fleetctl node drain", "fleetctl log", "fleetd run", "go mod tidy",
+			"fleetctl node drain", "fleetctl node forget", "fleetctl log", "fleetd run", "go mod tidy",
 		},
 	},
 	elsewhere: []string{"CHANGELOG.md"}, // it names commands, and tells nobody to run them
