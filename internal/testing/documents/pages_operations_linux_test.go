@@ -78,7 +78,7 @@ var operationPages = part{
 				"systemctl enable": `systemctl() {
 				setpriv --reuid fleetd --regid fleetd --clear-groups $(sed -n 's/^ExecStart=//p' /etc/systemd/system/fleetd.service) 2> /tmp/a.log & }
 				install -d -o fleetd /var/lib/fleetd`,
-				"export":                 `cd "$OLDPWD"; safe_node b 10.0.0.2; safe_node c 10.0.0.3`,
+				"export":                 `cd "$OLDPWD"; export FLEET_FLEET=production; safe_node b 10.0.0.2; safe_node c 10.0.0.3`,
 				"fleetctl doctor":        "settled a b c",
 				"fleetctl node drain a$": "safe_node d 10.0.0.4; fleetctl node wait d",
 			}},
