@@ -50,7 +50,9 @@ func TestTheModelMovesGroupsInBatches(t *testing.T) {
 const idleGroups = 64
 
 // newIdle returns four nodes with groups of a size that are all unloaded. The first release4 nodes know only the rules of that release.
-func newIdle(t *testing.T, size float64, release4 int) *weighed { return newIdleOn(t, 4, size, release4) }
+func newIdle(t *testing.T, size float64, release4 int) *weighed {
+	return newIdleOn(t, 4, size, release4)
+}
 
 func newIdleOn(t *testing.T, nodes int, size float64, release4 int) *weighed {
 	p := modelPlan(1)
