@@ -262,7 +262,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "catalog-grows-beside-a-dead-voter", Hazard: 151, File: "internal/cluster/reconcile/step.go", Level: ByTest,
-		Old: "if t.sizedByNodes && len(t.voters) > len(cfg.Voters) {", New: "if false {",
+		Old: "if t.sizedByNodes && len(t.voters) > len(cfg.Voters) ||", New: "if false ||",
 		Why:      "the catalog keeps its quorum until more voters die",
 		CaughtBy: "./internal/cluster/reconcile -run ^TestHazard150_",
 	},
