@@ -136,9 +136,17 @@ func TestAnUnavailableOwnerStaysUnnamed(t *testing.T) {
 			_, err := c.put.Call(o.ctx, o.n, "r1", clubMember{2, "new", 2})
 			return err == nil
 		})
-		ctx, cancel := context.WithTimeout(o.ctx, 10*time.Second)
-		defer cancel()
-		if _, err := c.put.Call(ctx, o.n, "r1", clubMember{3, "theirs", 1}); !group.IsTemporary(err) || strings.Contains(err.Error(), "hidden") {
+		write := func() error {
+			ctx, cancel := context.WithTimeout(o.ctx, 10*time.Second)
+			defer cancel()
+			_, err := c.put.Call(ctx, o.n, "r1", clubMember{3, "theirs", 1})
+			return err
+		}
+		err := write()
+		if group.OutcomeOf(err) == group.Unknown && !strings.Contains(err.Error(), "hidden") {
+			err = write() // rarely, the deadline passes while one of the many attempts is in flight
+		}
+		if !group.IsTemporary(err) || strings.Contains(err.Error(), "hidden") {
 			t.Fatalf("a write of its key: %v", err)
 		}
 		for _, d := range globalindex.Of(typedef.Of(c))[:2] {
