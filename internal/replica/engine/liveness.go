@@ -69,7 +69,17 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 }
 
 // Connected records which process of a node this node is connected to.
-func (h *Health) Connected(node ident.NodeID, boot uint64) { h.Heartbeat(node, boot, nil) }
+//
+// The first connection also tells all peers that this process runs. Otherwise the node could be ready before its first
+// heartbeat, while they still count it as down.
+func (h *Health) Connected(node ident.NodeID, boot uint64) {
+	h.Heartbeat(node, boot, nil)
+	if h.mayBeHeard() && !h.greeted.Swap(true) {
+		for _, n := range h.peers.Nodes() {
+			h.config.Transport.SendHeartbeat(n, nil)
+		}
+	}
+}
 
 // SendHeartbeats sends a heartbeat to all peers, and notices which sleeping groups have lost their leaders.
 func (h *Host) SendHeartbeats() {

@@ -169,7 +169,7 @@ func (o *outbox) wakeWriter() {
 func (o *outbox) setBeat(payload []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.down != nil {
+	if o.down != nil || o.hasBeat && len(payload) == 0 { // the one that is waiting says more
 		return
 	}
 	o.beat, o.hasBeat = append(o.beat[:0], payload...), true
