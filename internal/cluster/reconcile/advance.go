@@ -381,6 +381,10 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 // suited drops the preferred leader of a target while its build serves less than that of this node. See followCatalog for when that ends.
 // A node that drains does not wait for a preferred leader that is slow, if another voter can lead.
 func (r *Reconciler) suited(t target, g *catalog.Group, s *consensus.Status) target {
+	if c := r.Catalog.Load(); c != nil {
+		self, _ := c.Node(r.ID)
+		t.hurried = isLeaving(self)
+	}
 	if r.drainWaitsFor(t.preferred) {
 		if other, ok := successor(s, 0, r.ID, r.mayLead); ok {
 			t.preferred = other

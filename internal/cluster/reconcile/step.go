@@ -18,6 +18,7 @@ type target struct {
 	provisional      bool         // a node is still catching up: the target may change when it has
 	sizedByNodes     bool         // it has as many voters as the nodes that answer allow, and not as an operator asked for
 	demotesActive    bool         // it takes the vote from a healthy node, so it must not rely on one that has just died
+	hurried          bool         // the leader's node leaves for good
 }
 
 func targetOf(g *catalog.Group) target {
@@ -95,6 +96,9 @@ func (s step) String() string {
 // The order is that of thesis 4.2. New members catch up as learners. A leader that leaves transfers leadership to a member
 // that stays. Then one joint change promotes the new members and removes those that leave, so that the group never has fewer
 // live voters than before. If no member stays, the leader leaves last.
+//
+// If the move is hurried and any new member may lead, the leader instead removes itself with the others, and its core
+// picks the successor. That takes four log entries instead of seven, but commands in flight have to be sent again.
 func nextStep(s *consensus.Status, t target, self ident.NodeID, mayLead, hears func(ident.NodeID) bool, name func(ident.NodeID) string) step {
 	cfg := &s.Config
 	switch {
@@ -106,7 +110,12 @@ func nextStep(s *consensus.Status, t target, self ident.NodeID, mayLead, hears f
 		return step{}
 	}
 	// 1. Missing members are added as learners.
-	change := t.nextChange(cfg, s.ID) // the leader leads the change, so it leaves after the others
+	keep := s.ID // the leader leads the change, so it leaves after the others
+	needsLeader := func(m consensus.Member) bool { return cfg.IsVoter(m.ID) || !mayLead(ident.NodeID(m.Node)) }
+	if t.hurried && !slices.ContainsFunc(t.voters, needsLeader) {
+		keep = 0
+	}
+	change := t.nextChange(cfg, keep)
 	if len(change.AddLearners) > 0 {
 		return step{kind: stepChange, change: change, reason: "add learners on " + nodesOf(change.AddLearners, name)}
 	}
@@ -219,7 +228,11 @@ func votersAfter(cfg *consensus.Configuration, change consensus.Change) []consen
 
 // promotedSuffice reports whether a leader and the members that a change promotes are a majority of the voters after it.
 func (s step) promotedSuffice(leader consensus.MemberID) bool {
-	return slices.Contains(s.voters, leader) && 1+len(s.change.Promote) > len(s.voters)/2
+	count := len(s.change.Promote)
+	if slices.Contains(s.voters, leader) {
+		count++
+	}
+	return count > len(s.voters)/2
 }
 
 // answered reports whether the members that a change relies on were heard lately and have stored the log up to an index.

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -101,6 +102,33 @@ func TestHazard150_TheEntryThatAddsLearnersIsARollCall(t *testing.T) {
 		change(&wanted)
 		if _, ok := calls.find(1, wanted); ok {
 			t.Errorf("it counts for %s", name)
+		}
+	}
+}
+
+// Member 1 leads, 1 to 3 vote, and 4 to 6 learn.
+func TestAHurriedLeaderLeavesWithTheOthersIfNoVoterStays(t *testing.T) {
+	const all, others = "promote 4, 5, 6; remove 1, 2, 3", "promote 4, 5, 6; remove 2, 3"
+	for _, c := range []struct {
+		target  []consensus.MemberID
+		hurried bool
+		unfit   ident.NodeID
+		want    string
+	}{
+		{[]consensus.MemberID{4, 5, 6}, true, 0, all},
+		{[]consensus.MemberID{4, 5, 6}, false, 0, others},
+		{[]consensus.MemberID{4, 5, 6}, true, 5, others},
+		{[]consensus.MemberID{3, 5, 6}, true, 0, "node 3: this node leaves the group"},
+	} {
+		_, s, _ := catalogOn(t, 6, 3)
+		to := target{hurried: c.hurried}
+		for _, id := range c.target {
+			to.voters = append(to.voters, consensus.Member{ID: id, Node: uint64(id)})
+		}
+		fit := func(id ident.NodeID) bool { return id != c.unfit }
+		next := nextStep(s, to, 1, fit, fit, func(id ident.NodeID) string { return strconv.Itoa(int(id)) })
+		if next.reason != c.want {
+			t.Errorf("%+v: the step is %q", c, next)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"reflect"
+	"sync"
 )
 
 // WriteList writes a head and then n values. Use it for the snapshot of a state that is a tree: the values are encoded one
@@ -85,9 +86,23 @@ func ReadList[H, T any](r io.Reader, head *H, add func(*T) error) error {
 }
 
 func listCodecs[H, T any]() (head, value *Codec, err error) {
-	if head, err = New(reflect.TypeFor[H](), true); err != nil {
+	if head, err = listCodec(reflect.TypeFor[H]()); err != nil {
 		return nil, nil, err
 	}
-	value, err = New(reflect.TypeFor[T](), true)
+	value, err = listCodec(reflect.TypeFor[T]())
 	return head, value, err
+}
+
+// knownCodecs maps a reflect.Type to its *Codec. Building one takes longer than reading a short list.
+var knownCodecs sync.Map
+
+func listCodec(t reflect.Type) (*Codec, error) {
+	if c, known := knownCodecs.Load(t); known {
+		return c.(*Codec), nil
+	}
+	c, err := New(t, true)
+	if err == nil {
+		knownCodecs.Store(t, c)
+	}
+	return c, err
 }

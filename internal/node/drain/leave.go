@@ -70,7 +70,7 @@ func (l *leave) pause() time.Duration {
 	if l.reported == nil {
 		return leaveRetry
 	}
-	return min(leaveRetry+time.Duration(l.reported.Members)*time.Millisecond, time.Second)
+	return min(leaveRetry+time.Duration(l.reported.Members)*time.Millisecond, 3*time.Second)
 }
 
 // step does what is possible now, and returns why the node has not left yet. It starts from the catalog every time, because the fleet

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/storage/store"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 // Hazard 70: a member that is loaded without reading its record knows all of it, so that it can write it again.
@@ -52,5 +54,24 @@ func TestOnlyALongLogIsReplacedForLearners(t *testing.T) {
 	}
 	if s := prepareAfter(longLog); s.Core.Snapshot <= longLog {
 		t.Errorf("the snapshot is at %d, and the log ends at %d", s.Core.Snapshot, s.Core.Last)
+	}
+	if s := prepareAfter(longLog / 2); s.Core.Snapshot <= longLog+longLog/2 {
+		t.Errorf("the second snapshot is at %d, and the log ends at %d", s.Core.Snapshot, s.Core.Last)
+	}
+}
+
+func TestANewNodeDoesNotReplayALongLogOfTheCatalog(t *testing.T) {
+	t.Parallel()
+	c, config := newCluster(t, 1, blobType), quick
+	config.SnapshotLeast = 1 << 20
+	c.add(ident.Catalog, "blob", config, 1)
+	for _, size := range []int{1 << 10, 100 << 10} {
+		c.command(ident.Catalog, Proposal{Body: make([]byte, size)})
+		c.command(ident.Catalog, Proposal{Body: make([]byte, 8)})
+		c.host(1).Snapshots.PrepareForLearners(t.Context(), ident.Catalog)
+		s, err := c.host(1).Directory.Status(t.Context(), ident.Catalog)
+		if err != nil || (s.SnapshotSize > 0) != (size > 1<<10) {
+			t.Errorf("after a command of %d bytes, the snapshot has %d: %v", size, s.SnapshotSize, err)
+		}
 	}
 }

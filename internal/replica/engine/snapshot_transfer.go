@@ -29,19 +29,17 @@ func (h *Snapshots) LimitSnapshots(out, in snapshotlimit.Limit) { h.streams.Set(
 // of its own.
 const longLog = 32
 
-// PrepareForLearners takes a snapshot of this node's member if that is small and the log is long. The log is then compacted, unless a follower lags, and new
-// members get the snapshot. It returns when that is done or has failed, or when ctx ends.
+// PrepareForLearners takes a snapshot of this node's member if its log is long. The log is then compacted, unless a
+// follower lags, and new members get the snapshot. It returns when that is done or has failed, or when ctx ends.
 func (h *Snapshots) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 	m := h.member(g)
-	if m == nil || g.IsCatalog() {
+	if m == nil {
 		return
 	}
 	_, _ = workers.Await(ctx, h.exec, func(answer func(struct{}, error)) {
 		done := func(err error) { answer(struct{}{}, err) }
 		if !m.loop.call(func() {
-			if !m.running() || m.applier.Snapshots.StoredBytes() > durable.LongSnapshot || m.applier.Busy() != nil || h.health.lacksSpace() {
-				done(nil)
-			} else if saved, _ := m.core.SnapshotIndex(); m.appliedAt < saved+longLog {
+			if !m.running() || m.applier.Busy() != nil || h.health.lacksSpace() || !m.snapshotBeatsLog() {
 				done(nil)
 			} else {
 				m.applier.Snapshots.WantSnapshot(done)
@@ -50,6 +48,20 @@ func (h *Snapshots) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 			done(ErrStopped)
 		}
 	})
+}
+
+// snapshotBeatsLog reports whether a new member would catch up sooner with a new snapshot. It runs on the event loop.
+func (m *member) snapshotBeatsLog() bool {
+	sn := &m.applier.Snapshots
+	if m.spec.Group.IsCatalog() { // its log has every move, and a new node is not ready until it has applied them
+		return sn.LogBytes() > max(sn.StoredBytes()/2, durable.LongSnapshot)
+	}
+	saved, _ := m.core.SnapshotIndex()
+	entries := uint64(longLog)
+	if saved > 1 { // new members need a snapshot in any case, so only writing it costs extra
+		entries /= 4
+	}
+	return sn.StoredBytes() <= durable.LongSnapshot && m.appliedAt >= saved+entries
 }
 
 // sendSnapshot sends the newest snapshot of a member to a follower that lags behind the log. It is called on the event loop
