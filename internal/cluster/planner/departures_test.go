@@ -163,3 +163,21 @@ func TestHazard390_ALostAnswerAboutSizesDoesNotSlowADeparture(t *testing.T) {
 		t.Errorf("%d groups move", f.moving())
 	}
 }
+
+func TestHazard390_AnEarlierMoveWithoutProgressDoesNotHoldUpADeparture(t *testing.T) {
+	f := newFleet(t, 5, 1, 0)
+	f.addOn("g", 1, 1, 2, 3)
+	g := f.c.Groups()[0]
+	cause := placement.Cause{Kind: placement.Balance, From: 3, To: 4}
+	move := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: []ident.NodeID{1, 2, 4}, Cause: cause}
+	f.apply(&catalog.SetTargets{Targets: []catalog.Target{move}, Now: f.do().Time})
+	f.lag, f.lagging = map[ident.GroupID]uint64{g.ID: 5}, map[ident.GroupID][]ident.NodeID{g.ID: {4}}
+	if f.loads()[4] != 1 {
+		t.Fatalf("the move has not begun: %v", f.loads())
+	}
+	f.depart(catalog.Leaving, 1)
+	f.decideFor(2 * hurriedStuckAfter)
+	if f.loads()[1] != 0 || f.loads()[5] != 1 {
+		t.Errorf("the group still waits for node 4: %v", f.loads())
+	}
+}

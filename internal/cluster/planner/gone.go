@@ -7,6 +7,9 @@ import (
 	"github.com/raftfleet/raftfleet/placement"
 )
 
+// lostWhileLeaving is the stored reason of a node that was declared dead before it had finished leaving for good.
+const lostWhileLeaving = "it was leaving for good, and is no longer heard"
+
 // findGone decides which nodes leave the list. They have no members, so nothing is lost: a node that returns after all registers
 // again. A node that keeps nothing on disk, or was leaving for good, can return only if it was cut off.
 func (d *decision) findGone() {
@@ -17,7 +20,7 @@ func (d *decision) findGone() {
 			continue
 		}
 		after := d.limits.ForgetAfter
-		if node.InMemory || node.Departure() == catalog.Leaving {
+		if node.InMemory || node.Departure() == catalog.Leaving || node.Reason == lostWhileLeaving {
 			after = d.limits.PurgeAfter
 		}
 		if at := time.Unix(0, node.Since).Add(after); at.After(d.log) {

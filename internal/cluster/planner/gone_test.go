@@ -43,3 +43,21 @@ func TestNodesThatAreGoneLeaveTheList(t *testing.T) {
 	listed(f.limits.PurgeAfter, 1, dead, drained, alive)
 	listed(f.limits.ForgetAfter, 1, alive)
 }
+
+func TestANodeThatDiesWhileLeavingIsSoonForgotten(t *testing.T) {
+	f := newFleet(t, 5, 1, 0)
+	f.addOn("g", 1, 1, 2, 3)
+	f.depart(catalog.Leaving, 1)
+	f.silence(1)
+	f.decideFor(time.Second)
+	f.after(f.limits.PurgeAfter)
+	f.decideFor(3 * time.Second)
+	if f.state(1) != placement.Dead {
+		t.Fatalf("the node is %s", f.state(1))
+	}
+	f.settle()
+	f.after(f.limits.PurgeAfter)
+	if gone := f.decide().Forget; len(gone) != 1 || gone[0].ID != 1 {
+		t.Errorf("these nodes are forgotten: %v", gone)
+	}
+}

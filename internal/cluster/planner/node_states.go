@@ -39,7 +39,11 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 	case node.State == placement.Suspect, (node.State == placement.Draining || node.State == placement.Joining) && !heard.Alive:
 		// A node that is lost while it drains or joins may have members too.
 		if d.givenUp(node, heard.Since) {
-			return placement.Dead, fmt.Sprintf("not heard for %s, and other nodes agree", d.limits.PurgeAfter)
+			reason = fmt.Sprintf("not heard for %s, and other nodes agree", d.limits.PurgeAfter)
+			if node.Departure() == catalog.Leaving {
+				reason = lostWhileLeaving
+			}
+			return placement.Dead, reason
 		}
 	}
 	return node.State, ""

@@ -56,7 +56,7 @@ func (p *Planner) takeBackStuck(d *decision) {
 			continue
 		}
 		began := time.Unix(0, g.Since)
-		limit, hurried := stuckAfter, d.hurries(g, g.Cause.Kind)
+		limit, hurried := stuckAfter, d.hurries(g, placement.Drain) // a departure also waits for an earlier move
 		if hurried {
 			limit = min(stuckAfter, hurriedStuckAfter)
 		}
