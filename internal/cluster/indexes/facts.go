@@ -20,13 +20,13 @@ func (s *Service) owners(ctx context.Context, r *globalindex.Read) (*globalindex
 	if err := s.awaitTrackedKeys(ctx); err != nil {
 		return nil, err
 	}
-	for {
+	for waits := 0; ; waits++ {
 		v := &survey{Service: s, facts: r.Facts, prefix: r.Prefix}
 		if err := v.run(ctx); err != nil {
 			return nil, err
 		}
 		locked := slices.DeleteFunc(v.rivals(), func(o rival) bool { return !o.isLocked() })
-		if r.Facts.Waits && len(locked) > 0 {
+		if r.Facts.Waits && len(locked) > 0 && waits < maxWaits { // a busy key may always have a rival
 			s.awaitRivals(ctx, locked) // the next survey reports what has failed
 			continue
 		}
