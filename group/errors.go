@@ -160,19 +160,28 @@ func (e *CallError) Error() string {
 		fmt.Fprintf(&b, " after %d attempts", e.Attempts)
 	}
 	if e.Err != nil {
-		fmt.Fprintf(&b, ": %v", e.Err)
+		cause := e.Err.Error()
+		if inner, ok := errors.AsType[*CallError](e.Err); ok && e.advice() != "" { // such as the creation of the object
+			cause = strings.Replace(cause, inner.advice(), "", 1)
+		}
+		b.WriteString(": " + cause)
 	}
+	return b.String() + e.advice()
+}
+
+// advice returns the end of the error's text, which says whether to send the call again.
+func (e *CallError) advice() string {
 	switch {
 	case e.Op == "query", e.Op == "watch": // they change nothing, so there is no outcome to act on
 	case e.Outcome == NotProposed:
-		b.WriteString(" (not proposed: safe to send again)")
+		return " (not proposed: safe to send again)"
 	case e.Outcome == Final, errors.Is(e.Err, ErrSessionExpired), errors.Is(e.Err, ErrResultLost): // its text says what to do
 	case e.CommandID.IsZero():
-		b.WriteString(" (outcome unknown: it may have been applied; read the state before sending it again, unless it has a key)")
+		return " (outcome unknown: it may have been applied; read the state before sending it again, unless it has a key)"
 	default:
-		fmt.Fprintf(&b, " (outcome unknown: send it again with command id %s)", e.CommandID)
+		return fmt.Sprintf(" (outcome unknown: send it again with command id %s)", e.CommandID)
 	}
-	return b.String()
+	return ""
 }
 
 // Unwrap returns the cause.

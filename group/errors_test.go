@@ -85,6 +85,8 @@ func TestCallErrorSaysWhatToDo(t *testing.T) {
 		{CallError{Op: "add", Group: "g", Outcome: NotProposed, Err: ErrOverloaded}, `add of group "g" failed: too many calls are waiting: try again later, with fewer calls at once (not proposed: safe to send again)`},
 		{CallError{Op: "add", Group: "g", Attempts: 1, Outcome: Unknown, CommandID: id}, `add of group "g" failed after 1 attempt (outcome unknown: send it again with command id 0000000000000001-0000000000000002)`},
 		{CallError{Op: "add", Group: "g", Attempts: 2, Outcome: Unknown}, `add of group "g" failed after 2 attempts (outcome unknown: it may have been applied; read the state before sending it again, unless it has a key)`},
+		{CallError{Op: "add", Group: "g", Outcome: NotProposed, Err: &CallError{Op: "command", Group: "c", Outcome: Unknown}},
+			`add of group "g" failed: command of group "c" failed (not proposed: safe to send again)`},
 		{CallError{Op: "watch", Group: "g", Outcome: NotProposed, Err: context.Canceled}, `watch of group "g" failed: context canceled`},
 		{CallError{Op: "add", Group: "g", Attempts: 2, Outcome: Final, Err: ErrNoGroup}, `add of group "g" failed after 2 attempts: ` + ErrNoGroup.Error()},
 	} {

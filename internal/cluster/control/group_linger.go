@@ -206,6 +206,9 @@ func (ctl *Groups) wake(ctx context.Context, g *catalog.Group, life uint64) erro
 		return calloption.Options{Request: true, Group: g.ID}
 	})
 	if err != nil && !errors.Is(err, group.ErrNoGroup) { // it can be repeated, whatever has become of it
+		if call, ok := errors.AsType[*group.CallError](err); ok {
+			err = call.Err // its outcome is not that of the caller's command
+		}
 		return fmt.Errorf("wake group %q: %v: %w", g.Name, err, rpc.ErrNobodyToAsk)
 	}
 	return err
