@@ -65,6 +65,14 @@ func (r *runner) costAhead(rec *record) (total int) {
 	return total
 }
 
+// hiddenRerun counts the silences that span two runs of listed steps. A case may have one.
+const hiddenRerun = "Transact is silent for two runs"
+
+// mayRunAsFunction reports whether the caller's node may run listed steps as a function, whose answers nobody sees.
+func (c call) mayRunAsFunction() bool {
+	return c.kind == transaction && slices.ContainsFunc(c.ops, func(o op) bool { return len(o.Insert) > 0 })
+}
+
 // checkStalls fails if calls are in flight, and none of them gets an answer for too long. This limit does not grow
 // with the number of callers.
 func (r *runner) checkStalls() {
@@ -76,13 +84,20 @@ func (r *runner) checkStalls() {
 	for i := 1; i < len(times); i++ {
 		from, to := times[i-1], times[i]
 		var waiting []int
-		largest := 0
+		largest, hidden := 0, 0
 		for _, rec := range r.records {
 			if rec.from <= from && rec.to >= to {
 				waiting, largest = append(waiting, rec.id), max(largest, rec.size())
+				if rec.mayRunAsFunction() {
+					hidden = max(hidden, 2*rec.size())
+				}
 			}
 		}
-		if limit := r.limit(largest); waiting != nil && time.Duration(to-from) > limit {
+		switch limit, took := r.limit(largest), time.Duration(to-from); {
+		case waiting == nil || took <= limit:
+		case took <= r.limit(hidden) && r.Counts[hiddenRerun] == 0:
+			r.Counts[hiddenRerun]++
+		default:
 			r.fail("all calls stall", "the calls %v get no answer from %s to %s ms, where the limit is %v", waiting, clock(from), clock(to), limit)
 		}
 	}
