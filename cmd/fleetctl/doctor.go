@@ -158,7 +158,8 @@ func (d *diagnosis) examineFleet(s *view.Status) []view.Problem {
 	if !catalog.OK {
 		catalog.Detail, catalog.Remedy = "it has no leader: nothing about the fleet can be changed", "bring back a majority of its voters"
 	}
-	groups := check{Name: "groups", OK: s.GroupsWithoutLeader == 0, Detail: fmt.Sprintf("%d of %d without a leader", s.GroupsWithoutLeader, s.Groups)}
+	leaderless := fmt.Sprintf("%d of %d without a leader", s.GroupsWithoutLeader, s.Groups+s.GroupsLingering)
+	groups := check{Name: "groups", OK: s.GroupsWithoutLeader == 0, Detail: leaderless}
 	if !groups.OK && !slices.ContainsFunc(s.Problems, func(p view.Problem) bool { return p.Kind == "no_leader" || p.Kind == "no_quorum" }) {
 		groups.Remedy = "find them with fleetctl group ls --used, and see which members are missing with fleetctl group show"
 	}

@@ -39,7 +39,8 @@ func shutDown(ctx context.Context, node *fleet.Node, timeout time.Duration, log 
 		err = cause
 	}
 	if err != nil {
-		log.Warn("the drain was stopped; the remaining members stay, and continue after a restart", append(left, "reason", err)...)
+		log.Warn("the drain was stopped; the remaining members continue after a restart if they are on disk",
+			append(left, "reason", err)...)
 	}
 	return node.Close() // the node is closed already; Close returns the error of that
 }

@@ -28,7 +28,8 @@ func (in *Inspector) balance(ctx context.Context, c *catalog.Machine, about api.
 	unknown := view.Balance{State: view.BalanceUnknown, Queue: []view.BalanceQueue{}, Holds: []view.BalanceHold{}, Problems: []view.Problem{}}
 	info, ok := in.Directory.Info(in.Catalog.Group())
 	if !ok || info.Leader == 0 || info.Leader == in.ID {
-		unknown.Why = "the catalog has no leader that this node knows of, so nothing is decided; an election should end this within seconds"
+		unknown.Why = "the catalog has no leader that this node knows of, so nothing is decided; " +
+			"it elects one within seconds if most of its voters are up: see fleetctl doctor"
 		return unknown, nil
 	}
 	unknown.Planner = catalog.NamesOf(c.Nodes()).Of(info.Leader)

@@ -100,18 +100,17 @@ func (in *Inspector) checkCaughtUp(ctx context.Context, p *catchUp) error {
 
 // checkMembership returns an error while the fleet lacks redundancy that this node is about to provide.
 func (in *Inspector) checkMembership(ctx context.Context, c *catalog.Machine, me *catalog.Node) error {
-	active, members := 0, c.Members()
+	active := 0
 	for _, node := range c.Nodes() {
-		heard := in.Peers.Hears(node.ID)
 		switch {
 		case in.Peers.Starting(&node):
 			return errors.New("it has not heard from all nodes yet")
-		case !heard && node.Name == me.Name && members[node.ID] > 0 && !me.Drained(): // its disk was replaced
-			return fmt.Errorf("an earlier node with the same name still has %s; forget that node if its disk is lost",
-				count(members[node.ID], "replica"))
-		case heard && node.State == placement.Active:
+		case in.Peers.Hears(node.ID) && node.State == placement.Active:
 			active++
 		}
+	}
+	if err := in.checkPredecessor(c, me); err != nil {
+		return err
 	}
 	if me.Drained() || me.State != placement.Active && me.State != placement.Suspect {
 		return nil // it gets no members
@@ -121,6 +120,18 @@ func (in *Inspector) checkMembership(ctx context.Context, c *catalog.Machine, me
 	}
 	if missing := awaitingMember(c, me); missing > 0 {
 		return fmt.Errorf("replicas are still missing in %s; see fleetctl balance status", count(missing, "group"))
+	}
+	return nil
+}
+
+// checkPredecessor returns an error if a node has got a new disk, and the replicas of the old one are not replaced yet.
+func (in *Inspector) checkPredecessor(c *catalog.Machine, me *catalog.Node) error {
+	members := c.Members()
+	for _, node := range c.Nodes() {
+		if node.Name == me.Name && node.ID != me.ID && members[node.ID] > 0 && !me.Drained() && !in.Peers.Hears(node.ID) {
+			return fmt.Errorf("an earlier node with the same name still has %s; forget that node if its disk is lost",
+				count(members[node.ID], "replica"))
+		}
 	}
 	return nil
 }

@@ -66,6 +66,10 @@ func (in *Inspector) nodeDetail(ctx context.Context, c *catalog.Machine, about a
 		d.Late++
 		d.NotReady = append(d.NotReady, view.NotReady{Group: catalog.GroupName, Reason: "the node has not entered the fleet since it started"})
 	}
+	if err := in.checkPredecessor(c, &found); err != nil {
+		d.Late++
+		d.NotReady = append(d.NotReady, view.NotReady{Group: catalog.GroupName, Reason: err.Error()})
+	}
 	rebuilding := awaitingRebuild(c, table, found.ID)
 	for name, reason := range rebuilding {
 		d.Late++
