@@ -5,9 +5,8 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/storage/store"
-
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
 // Hazard 70: a member that is loaded without reading its record knows all of it, so that it can write it again.
