@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,6 +51,11 @@ func (a *app) awaitNode(ctx context.Context, node string, limit time.Duration) (
 	waits := ""
 	err = a.wait(ctx, limit, func() (bool, error) {
 		d, err = ask(ctx, a, api.NodeDetail, api.About{Node: node})
+		if httpapi.KindOf(err) == httpapi.KindInvalid {
+			if id, ok := a.onlyRunning(ctx, node); ok {
+				d, err = ask(ctx, a, api.NodeDetail, api.About{Node: id})
+			}
+		}
 		switch {
 		case err == nil:
 			waits = lacks(&d)
@@ -67,6 +74,16 @@ func (a *app) awaitNode(ctx context.Context, node string, limit time.Duration) (
 	return d, err
 }
 
+// onlyRunning returns the ID of the one running node among several with the same name, as after a lost disk.
+func (a *app) onlyRunning(ctx context.Context, name string) (id string, ok bool) {
+	nodes, err := ask(ctx, a, api.Nodes, api.About{})
+	nodes = slices.DeleteFunc(nodes, func(n view.Node) bool { return !n.Alive || !strings.HasPrefix(n.Name, name+"@") })
+	if err != nil || len(nodes) != 1 {
+		return "", false
+	}
+	return nodes[0].ID.String(), true
+}
+
 // lacks returns what awaitNode still waits for, or "" if nothing is missing.
 func lacks(d *view.NodeDetail) string {
 	switch {
@@ -82,6 +99,8 @@ func lacks(d *view.NodeDetail) string {
 		return plural(d.WithoutLeader, "group") + " of its members without a leader"
 	case d.Late > 0 && d.MaxLag > 0:
 		return fmt.Sprintf("%s not caught up, by up to %d entries", plural(d.Late, "member"), d.MaxLag)
+	case d.Late == 1 && len(d.NotReady) == 1 && d.NotReady[0].Group == "catalog": // it concerns the whole node
+		return d.NotReady[0].Reason
 	case d.Late > 0:
 		return plural(d.Late, "member") + " not caught up"
 	}

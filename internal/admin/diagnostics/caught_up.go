@@ -126,12 +126,20 @@ func (in *Inspector) checkMembership(ctx context.Context, c *catalog.Machine, me
 
 // checkPredecessor returns an error if a node has got a new disk, and the replicas of the old one are not replaced yet.
 func (in *Inspector) checkPredecessor(c *catalog.Machine, me *catalog.Node) error {
+	if me.Drained() || !in.Peers.Hears(me.ID) {
+		return nil
+	}
 	members := c.Members()
 	for _, node := range c.Nodes() {
-		if node.Name == me.Name && node.ID != me.ID && members[node.ID] > 0 && !me.Drained() && !in.Peers.Hears(node.ID) {
-			return fmt.Errorf("an earlier node with the same name still has %s; forget that node if its disk is lost",
-				count(members[node.ID], "replica"))
+		if node.Name != me.Name || members[node.ID] == 0 || in.Peers.Hears(node.ID) {
+			continue
 		}
+		remedy := "forget that node if its disk is lost"
+		if node.State == placement.Dead {
+			remedy = "see fleetctl balance status"
+		}
+		replicas := count(members[node.ID], "replica")
+		return fmt.Errorf("an earlier node with the same name still has %s; %s", replicas, remedy)
 	}
 	return nil
 }

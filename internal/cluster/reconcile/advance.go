@@ -383,7 +383,8 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 func (r *Reconciler) suited(t target, g *catalog.Group, s *consensus.Status) target {
 	if c := r.Catalog.Load(); c != nil {
 		self, _ := c.Node(r.ID)
-		t.hurried = isLeaving(self)
+		unsuited := func(m catalog.Member) bool { return !r.Versions.Suits(m.Node, g.Type, &s.Config) }
+		t.hurried = isLeaving(self) && !slices.ContainsFunc(g.Target, unsuited)
 	}
 	if r.drainWaitsFor(t.preferred) {
 		if other, ok := successor(s, 0, r.ID, r.mayLead); ok {

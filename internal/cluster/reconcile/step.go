@@ -18,7 +18,7 @@ type target struct {
 	provisional      bool         // a node is still catching up: the target may change when it has
 	sizedByNodes     bool         // it has as many voters as the nodes that answer allow, and not as an operator asked for
 	demotesActive    bool         // it takes the vote from a healthy node, so it must not rely on one that has just died
-	hurried          bool         // the leader's node leaves for good
+	hurried          bool         // the leader's node leaves for good, and the builds of all voters suit the group
 }
 
 func targetOf(g *catalog.Group) target {
@@ -97,7 +97,7 @@ func (s step) String() string {
 // that stays. Then one joint change promotes the new members and removes those that leave, so that the group never has fewer
 // live voters than before. If no member stays, the leader leaves last.
 //
-// If the move is hurried and any new member may lead, the leader instead removes itself with the others, and its core
+// If the move is hurried and all new members may lead, the leader instead removes itself with the others, and its core
 // picks the successor. That takes four log entries instead of seven, but commands in flight have to be sent again.
 func nextStep(s *consensus.Status, t target, self ident.NodeID, mayLead, hears func(ident.NodeID) bool, name func(ident.NodeID) string) step {
 	cfg := &s.Config

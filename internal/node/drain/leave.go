@@ -18,7 +18,8 @@ import (
 
 const (
 	// leaveRetry is the shortest pause between two steps of a leave.
-	leaveRetry = 100 * time.Millisecond
+	leaveRetry        = 100 * time.Millisecond
+	longestLeavePause = 3 * time.Second
 	// leaveStepTimeout limits one step, so that the log and the final error have a recent reason.
 	leaveStepTimeout = 5 * time.Second
 	// retryWindow is how long the node stays for a group that has ended, and so cannot move. It is the default timeout of a call.
@@ -50,7 +51,7 @@ func (d *Drainer) ForGood(ctx context.Context, progress func(view.DrainProgress)
 			warned = now
 			d.Log.Warn("the node has not left yet; keep its data directory if it is stopped now", "reason", missing)
 		}
-		if !d.Exec.Sleep(ctx, l.pause()) && ctx.Err() != nil {
+		if !l.pause(ctx) && ctx.Err() != nil {
 			return fmt.Errorf("%w: %v", context.Cause(ctx), missing)
 		}
 	}
@@ -65,12 +66,19 @@ type leave struct {
 	emptyAt  time.Time // when only ended groups were left
 }
 
-// pause returns how long to wait before the next step. Finding the progress takes more work the more replicas are left.
-func (l *leave) pause() time.Duration {
-	if l.reported == nil {
-		return leaveRetry
+// pause waits before the next step, and returns false if it was interrupted. Finding the progress takes more work the
+// more replicas are left, so it waits a millisecond for each of them.
+func (l *leave) pause(ctx context.Context) bool {
+	for waited := leaveRetry; l.Exec.Sleep(ctx, leaveRetry); waited += leaveRetry {
+		c := l.Catalog.Current()
+		if c == nil || l.reported == nil {
+			return true
+		}
+		if waited >= min(time.Duration(c.NumHosted(l.ID))*time.Millisecond, longestLeavePause) {
+			return true
+		}
 	}
-	return min(leaveRetry+time.Duration(l.reported.Members)*time.Millisecond, 3*time.Second)
+	return false
 }
 
 // step does what is possible now, and returns why the node has not left yet. It starts from the catalog every time, because the fleet

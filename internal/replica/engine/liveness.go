@@ -70,12 +70,15 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 
 // Connected records which process of a node this node is connected to.
 //
-// The first connection also tells all peers that this process runs. Otherwise the node could be ready before its first
-// heartbeat, while they still count it as down.
+// It also tells that node, and all peers that have not been heard yet, that this process runs. Otherwise a node that
+// has restarted could be ready before its first heartbeat, while they still count it as down.
 func (h *Health) Connected(node ident.NodeID, boot uint64) {
 	h.Heartbeat(node, boot, nil)
-	if h.mayBeHeard() && !h.greeted.Swap(true) {
-		for _, n := range h.peers.Nodes() {
+	if !h.mayBeHeard() {
+		return
+	}
+	for _, n := range h.peers.Nodes() {
+		if n == node || h.peers.Of(n).Boot == 0 {
 			h.config.Transport.SendHeartbeat(n, nil)
 		}
 	}

@@ -42,7 +42,6 @@ type Health struct {
 	reserve      reserve.Reserve
 	restartUntil atomic.Int64 // monotonic; see member.hurryElection
 	stopping     atomic.Bool  // see Host.AnnounceStop
-	greeted      atomic.Bool  // see Connected
 	stalled      atomic.Bool  // DiskHangs at the last heartbeat, so that calls need not read the clock
 }
 

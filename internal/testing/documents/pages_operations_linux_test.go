@@ -57,7 +57,8 @@ var operationPages = part{
 				"export FLEET_ADDR=127.0.0.1:7910; settled a b c",
 			before: map[string]string{
 				"fleetctl node forget a": "lose a; answer y",
-				"fleetctl catalog recover --dry-run": "rm -r /tmp/fleet/a; nodes a; fleetctl balance status --wait; lose a c; " +
+				"fleetctl catalog recover --dry-run": "rm -r /tmp/fleet/a; nodes a; fleetctl node wait a; " +
+					"fleetctl balance status --wait; lose a c; " +
 					"until fleetctl catalog recover --dry-run; do sleep 1; done",
 				"fleetctl catalog recover$":     "answer catalog",
 				"fleetctl group recover orders": "answer orders",

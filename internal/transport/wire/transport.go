@@ -148,6 +148,7 @@ func (t *Transport) Send(to ident.NodeID, encode func(dst []byte) []byte) error 
 
 // SendHeartbeat sends payload to a node, ahead of all queued messages. It replaces a heartbeat
 // that was not sent yet, and does nothing if the node cannot be reached.
+// An empty heartbeat replaces none.
 func (t *Transport) SendHeartbeat(to ident.NodeID, payload []byte) {
 	if l, err := t.link(to, Consensus); err == nil && len(payload) <= l.out.maxMessage {
 		l.out.setBeat(payload)

@@ -70,7 +70,12 @@ const hiddenRerun = "Transact is silent for two runs"
 
 // mayRunAsFunction reports whether the caller's node may run listed steps as a function, whose answers nobody sees.
 func (c call) mayRunAsFunction() bool {
-	return c.kind == transaction && slices.ContainsFunc(c.ops, func(o op) bool { return len(o.Insert) > 0 })
+	isFreed := func(k key) bool {
+		return slices.ContainsFunc(c.ops, func(o op) bool { return o.End || slices.Contains(o.Delete, k) })
+	}
+	return c.kind == transaction && slices.ContainsFunc(c.ops, func(o op) bool {
+		return len(o.Insert) > 0 && o.Swallow || slices.ContainsFunc(o.Insert, isFreed)
+	})
 }
 
 // checkStalls fails if calls are in flight, and none of them gets an answer for too long. This limit does not grow
