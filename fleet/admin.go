@@ -56,14 +56,14 @@ func (n adminNode) Note(e view.Event) { n.events.Add(e) }
 // A node that an operator has drained is ready again once Activate has returned, as after a restart, so that rolling updates go on.
 func (n *Node) Ready() error { return n.health(false) }
 
-// CaughtUp returns nil if the node is healthy and its replicas have caught up since it started, so that a deploy may stop
-// the next node. The admin API serves it as /caughtupz. Use it as the readiness probe where readiness decides which
-// process may stop, as in Kubernetes.
+// CaughtUp returns nil if the node is healthy and its replicas have caught up since it started, so that a deploy may
+// stop the next node. The admin API serves it as /caughtupz. Use it as the readiness probe where readiness decides
+// which process may stop, as in Kubernetes.
 //
 // It returns the errors of [Node.Ready], except that a draining or drained node passes. It also returns an error until
 // each of the node's replicas has been within 250 entries of its leader, and while groups without redundancy wait for a
-// replica on this node. Until then, a call asks all nodes, at most once a second and for at most 4 s. Later calls are as
-// cheap as Ready and ignore lag, unless one of them finds the node unhealthy, after which it must catch up again.
+// replica on this node. Until then, a call asks all nodes, at most once a second and for at most 4 s. Later calls are
+// as cheap as Ready and ignore lag, unless one of them finds the node unhealthy, after which it must catch up again.
 func (n *Node) CaughtUp(ctx context.Context) error {
 	if err := n.Opening(); err != nil {
 		return err

@@ -79,7 +79,8 @@ func TestListedStepsUseKeysInTheOrderOfTheList(t *testing.T) {
 	onBothFleets(t, func(r clubRig) {
 		for id, order := range []string{"abc", "acb", "bac", "bca", "cab", "cba"} {
 			from, to, third, m := order[:1], order[1:2], order[2:], clubMember{ID: id, Email: order}
-			if err := group.Transact(r.ctx, r.via, r.put.On(from, m), r.put.On(to, m), r.leave.On(from, id)); !r.byEmail.Taken(err) {
+			if err := group.Transact(r.ctx, r.via, r.put.On(from, m), r.put.On(to, m),
+				r.leave.On(from, id)); !r.byEmail.Taken(err) {
 				r.Fatalf("%s: a key that is taken for a while: %v", order, err)
 			}
 			r.joins(from, m, nil)
@@ -93,7 +94,8 @@ func TestAKeyStoresTheDuplicateOfListedSteps(t *testing.T) {
 	onBothFleets(t, func(r clubRig) {
 		r.must(r.adds("a", 1, "ann"))
 		for range 2 {
-			err := group.TransactWithKey(r.ctx, r.via, "move", r.leave.On("a", 2), r.put.On("b", clubMember{ID: 1, Email: "ann"}))
+			err := group.TransactWithKey(r.ctx, r.via, "move", r.leave.On("a", 2),
+				r.put.On("b", clubMember{ID: 1, Email: "ann"}))
 			if step, is := errors.AsType[*group.StepError](err); !is || step.Step != 1 || !r.byEmail.Taken(err) {
 				r.Fatalf("got %v, want a duplicate in the second step", err)
 			}
@@ -102,7 +104,8 @@ func TestAKeyStoresTheDuplicateOfListedSteps(t *testing.T) {
 	})
 }
 
-// Each function observes a key, which changes before the function returns. It must run again, whether it commits or not.
+// Each function observes a key, which changes before the function returns. It must run again, whether it commits or
+// not.
 func TestAFunctionRunsAgainIfAKeyHasChanged(t *testing.T) {
 	errGivesUp := errors.New("gives up")
 	onBothFleets(t, func(r clubRig) {
@@ -140,7 +143,8 @@ func TestADuplicateStaysTrueWhileItsKeyMoves(t *testing.T) {
 		err := r.atomically(func(tx clubRig) error {
 			err := tx.adds("taker", 1, "ann")
 			if runs++; runs <= 2 {
-				r.must(group.Transact(r.ctx, r.via, r.leave.On(fmt.Sprint("owner", runs-1), 1), r.put.On(fmt.Sprint("owner", runs), clubMember{ID: 1, Email: "ann"})))
+				r.must(group.Transact(r.ctx, r.via, r.leave.On(fmt.Sprint("owner", runs-1), 1),
+					r.put.On(fmt.Sprint("owner", runs), clubMember{ID: 1, Email: "ann"})))
 			}
 			return err
 		})
@@ -186,7 +190,9 @@ type forgedMove struct {
 	stop    func()
 }
 
-func (f forgedMove) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
+func (f forgedMove) Command(
+	ctx context.Context, name string, command []byte, opts ...group.CallOption,
+) ([]byte, error) {
 	steps, _ := typedef.StepsFormat.Decode(command)
 	*f.commits++
 	defer f.stop()
@@ -228,7 +234,9 @@ func TestATenantIsRestoredInTheMiddleOfAMove(t *testing.T) {
 			ctx, cancel := context.WithTimeout(r.ctx, 500*time.Millisecond)
 			defer cancel()
 			mover.ctx = ctx
-			err := mover.atomically(func(tx clubRig) error { return errors.Join(tx.removes(c.from, 1), tx.adds(c.to, 1, "ann")) })
+			err := mover.atomically(func(tx clubRig) error {
+				return errors.Join(tx.removes(c.from, 1), tx.adds(c.to, 1, "ann"))
+			})
 			if (err == nil) != (c.want == c.to) {
 				t.Fatalf("the move: %v", err)
 			}

@@ -90,18 +90,19 @@ func TestACommandThatOutwaitsItsObjectHasAKnownOutcome(t *testing.T) {
 		node, ctx := fleettest.Start(t, 1, rooms).Node(0), patiently(t)
 		noErrors(t, node.AddConsensusGroup(ctx, "room", 1, rooms))
 		runs, waited := 0, make(chan error, 1)
-		_, err := group.AtomicallyWithKey(ctx, node, rooms.KeyIn("room", "so that it lingers"), func(tx group.Caller) (int, error) {
-			_, err := enter.Call(ctx, tx, "room")
-			if runs++; runs <= 3 { // the next run holds the object
-				return enter.Call(ctx, node, "room")
-			}
-			go func() { _, err := enter.Call(ctx, node, "room"); waited <- err }()
-			for i := 0; err == nil && i < 6; i++ {
-				time.Sleep(500 * time.Millisecond)
-				_, err = enter.Call(ctx, tx, "room")
-			}
-			return end.Call(ctx, tx, "room")
-		})
+		_, err := group.AtomicallyWithKey(ctx, node, rooms.KeyIn("room", "so that it lingers"),
+			func(tx group.Caller) (int, error) {
+				_, err := enter.Call(ctx, tx, "room")
+				if runs++; runs <= 3 { // the next run holds the object
+					return enter.Call(ctx, node, "room")
+				}
+				go func() { _, err := enter.Call(ctx, node, "room"); waited <- err }()
+				for i := 0; err == nil && i < 6; i++ {
+					time.Sleep(500 * time.Millisecond)
+					_, err = enter.Call(ctx, tx, "room")
+				}
+				return end.Call(ctx, tx, "room")
+			})
 		noErrors(t, err)
 		if err := <-waited; !errors.Is(err, group.ErrNoGroup) || group.OutcomeOf(err) != group.Final {
 			t.Fatal(err)

@@ -179,7 +179,8 @@ func TestAFunctionCommitsTheRandomNumbersThatItHasSeen(t *testing.T) {
 				return stamp, errors.Join(err, later)
 			})
 			stored, later := f.slip.Call(f.ctx, f.callers[2], "a", name)
-			if noErrors(f.t, err, later); stored != stamp || round > 0 && runs != 3 {
+			noErrors(f.t, err, later)
+			if stored != stamp || round > 0 && runs != 3 {
 				f.t.Fatalf("it returns %d after %d runs, and the row has %d", stamp, runs, stored)
 			}
 		}

@@ -39,9 +39,9 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 // add. Such calls wait. That lasts after a failure too, until the restore is repeated or [Node.AcceptRestore] is called. Then timers whose
 // time is over fire at once, and pending effects run again under their ids.
 //
-// If selected groups would bring back a duplicate in a unique global index, the error is [group.ErrDuplicate]. Check for that with
-// [view.RestoreOptions.DryRun] before you remove any group. Restore returns when the global indexes have the restored rows, see
-// [view.Restored.Unindexed].
+// If selected groups would bring back a duplicate in a unique global index, the error is [group.ErrDuplicate]. Check
+// for that with [view.RestoreOptions.DryRun] before you remove any group. Restore returns when the global indexes have
+// the restored rows, see [view.Restored.Unindexed].
 //
 // The groups get new GroupIDs, higher than any that the former fleet has given, or one that was restored earlier. So no fencing token,
 // command id or id of an effect comes twice. That relies on this node's clock being later than the end of those fleets.

@@ -23,7 +23,8 @@ func awaitCaughtUp(t *testing.T, nodes ...*fleet.Node) {
 
 func TestRedundancyIsShownAsLostUntilANodeHasCaughtUp(t *testing.T) {
 	t.Parallel()
-	for name, existing := range map[string]bool{"groups fell asleep without it": true, "groups were created without it": false} {
+	for name, existing := range map[string]bool{"groups fell asleep without it": true,
+		"groups were created without it": false} {
 		t.Run(name, func(t *testing.T) {
 			fleettest.Synctest(t, func(t *testing.T) {
 				const groups = 20

@@ -47,9 +47,10 @@ type Config struct {
 	// InMemory keeps all data in memory. After a restart the process is a new node, and data that only stopped nodes
 	// had is lost.
 	InMemory bool
-	// LeaveOnShutdown is for machines whose disks go away with them. [Node.Shutdown] then moves all replicas away at full speed, also while
-	// balancing is paused, and removes the node from the fleet. If that is not complete when its context ends, it returns
-	// [ErrStillNeeded]. [Node.Close] is not affected. By default, a node that stops is expected to return with its data directory.
+	// LeaveOnShutdown is for machines whose disks go away with them. [Node.Shutdown] then moves all replicas away at full
+	// speed, also while balancing is paused, and removes the node from the fleet. If that is not complete when its context
+	// ends, it returns [ErrStillNeeded]. [Node.Close] is not affected. By default, a node that stops is expected to return
+	// with its data directory.
 	LeaveOnShutdown bool
 
 	// Name is the name of the node for operators. Default: the host's name. It should be unique in the fleet: nodes with the same name are
@@ -71,17 +72,18 @@ type Config struct {
 	//
 	// Once a node is in a fleet, it also finds the others by the addresses in its data folder.
 	Join []string
-	// FleetName is the name of the fleet that this node belongs to, such as "shop-prod": up to 64 ASCII letters, digits, dots, hyphens
-	// and underscores. Give all nodes of a fleet the same name, and each fleet its own. A fresh node with a name joins only a fleet
-	// with that name, and creates one only with nodes that have it too. Otherwise [Node.Activate] waits, and fails with [ErrNoFleet]
-	// and the reason when its context ends. Default: no name, and the node does not check the name of the fleet that it joins.
+	// FleetName is the name of the fleet that this node belongs to, such as "shop-prod": up to 64 ASCII letters, digits,
+	// dots, hyphens and underscores. Give all nodes of a fleet the same name, and each fleet its own. A fresh node with a
+	// name joins only a fleet with that name, and creates one only with nodes that have it too. Otherwise [Node.Activate]
+	// waits, and fails with [ErrNoFleet] and the reason when its context ends. Default: no name, and the node does not
+	// check the name of the fleet that it joins.
 	//
-	// To name an existing fleet, restart its nodes with the name, one at a time. Once all have it, they store it, and [Open] fails
-	// with any other name. A start without a name removes the stored one.
+	// To name an existing fleet, restart its nodes with the name, one at a time. Once all have it, they store it, and
+	// [Open] fails with any other name. A start without a name removes the stored one.
 	FleetName string
-	// JoinOnly keeps a fresh node from creating a fleet, alone or with others: [Node.Activate] waits until it finds one. Set it on all
-	// nodes once the fleet exists, so that new machines that cannot reach the fleet never start a second, empty one. It has no
-	// effect on a node that is already in a fleet.
+	// JoinOnly keeps a fresh node from creating a fleet, alone or with others: [Node.Activate] waits until it finds one.
+	// Set it on all nodes once the fleet exists, so that new machines that cannot reach the fleet never start a second,
+	// empty one. It has no effect on a node that is already in a fleet.
 	JoinOnly bool
 
 	// Gossip is where gossip listens, host:port, UDP and TCP. Default 127.0.0.1:0.

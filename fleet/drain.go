@@ -51,7 +51,8 @@ func (n *Node) Forget(ctx context.Context, node string, force bool) error {
 }
 
 // Pause stops the planner from starting moves, including repairs, until Resume is called. Moves that have started
-// continue, and a node with [Config.LeaveOnShutdown] can still leave. by and reason tell other operators who paused the moves, and why.
+// continue, and a node with [Config.LeaveOnShutdown] can still leave. by and reason tell other operators who paused the
+// moves, and why.
 func (n *Node) Pause(ctx context.Context, by, reason string) error {
 	err := n.do(ctx, control.Request{Settings: &control.SettingsRequest{Pause: &control.PauseRequest{By: by, Reason: reason}}})
 	return failed(err, "pause moves")
@@ -104,8 +105,9 @@ func (n *Node) Deactivate(ctx context.Context, progress func(view.DrainProgress)
 // The error says that ctx ended during the drain, or what failed. The node is closed in any case. progress may be nil;
 // it is called as by Deactivate.
 //
-// With [Config.LeaveOnShutdown], Shutdown returns nil only if the node has left the fleet, so that its data directory can be discarded.
-// Until ctx ends, the node keeps serving and draining, also while no other node can take its members. The error then is [ErrStillNeeded].
+// With [Config.LeaveOnShutdown], Shutdown returns nil only if the node has left the fleet, so that its data directory
+// can be discarded. Until ctx ends, the node keeps serving and draining, also while no other node can take its members.
+// The error then is [ErrStillNeeded].
 func (n *Node) Shutdown(ctx context.Context, progress func(view.DrainProgress)) error {
 	if !n.cfg.LeaveOnShutdown {
 		return errors.Join(n.drainer.ForStop(ctx, progress), n.Close())
@@ -116,7 +118,8 @@ func (n *Node) Shutdown(ctx context.Context, progress func(view.DrainProgress)) 
 	case n.cfg.InMemory:
 		err = fmt.Errorf("%w: the replicas in the memory of node %s are lost: %w", ErrStillNeeded, n.cfg.Name, err)
 	default:
-		err = fmt.Errorf("%w: keep the data directory %s, and start node %s with it again: %w", ErrStillNeeded, n.cfg.DataDir, n.cfg.Name, err)
+		err = fmt.Errorf("%w: keep the data directory %s, and start node %s with it again: %w",
+			ErrStillNeeded, n.cfg.DataDir, n.cfg.Name, err)
 	}
 	return errors.Join(err, n.Close())
 }

@@ -32,8 +32,8 @@ var (
 	ErrOverloaded = group.ErrOverloaded
 	// ErrSessionExpired is returned if the group no longer knows whether it has applied a command.
 	ErrSessionExpired = group.ErrSessionExpired
-	// ErrStillNeeded is returned by Shutdown if a node with Config.LeaveOnShutdown could not leave in time. Its data directory may have
-	// the only copy of acknowledged writes.
+	// ErrStillNeeded is returned by Shutdown if a node with Config.LeaveOnShutdown could not leave in time. Its data
+	// directory may have the only copy of acknowledged writes.
 	ErrStillNeeded = errors.New("fleet: the node has stopped, but the fleet still needs it")
 	// ErrEraseIncomplete is returned by Erase if some nodes have not erased yet. They do so as soon as they can.
 	ErrEraseIncomplete = errors.New("fleet: the erase is incomplete")

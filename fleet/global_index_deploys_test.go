@@ -96,7 +96,8 @@ func buildContacts[R anyContact](s contactSchema, renamed map[string]string) *co
 }
 
 func addContactIndex[R anyContact](b *contacts, name string, x *group.GlobalIndexOf[string, R]) {
-	if x.Shards(1); b.since > 0 {
+	x.Shards(1)
+	if b.since > 0 {
 		x.SameKeysSince(b.since)
 	}
 	all := x.Including(contactObjects...)
@@ -104,14 +105,15 @@ func addContactIndex[R anyContact](b *contacts, name string, x *group.GlobalInde
 		hit, _, err := all.Get(ctx, c, mail)
 		return contact(hit.Row), err
 	}
-	b.indexes = append(b.indexes, contactIndex{name, get, func(ctx context.Context, c group.Caller) (map[string]contact, error) {
-		page, err := all.Page(ctx, c, "", 100)
-		found := make(map[string]contact)
-		for _, hit := range page.Rows {
-			found[hit.Object] = contact(hit.Row)
-		}
-		return found, err
-	}})
+	b.indexes = append(b.indexes,
+		contactIndex{name, get, func(ctx context.Context, c group.Caller) (map[string]contact, error) {
+			page, err := all.Page(ctx, c, "", 100)
+			found := make(map[string]contact)
+			for _, hit := range page.Rows {
+				found[hit.Object] = contact(hit.Row)
+			}
+			return found, err
+		}})
 }
 
 // A contactRun makes random calls between the steps of deploys. It has no faults, so no call may fail.
@@ -124,7 +126,8 @@ type contactRun struct {
 }
 
 func startQuietly(t *testing.T, nodes int, typ group.Type) *fleettest.Fleet {
-	return fleettest.StartWith(t, slices.Repeat([]fleet.Config{{Types: []group.Type{typ}, Logger: slog.New(slog.DiscardHandler)}}, nodes)...)
+	return fleettest.StartWith(t,
+		slices.Repeat([]fleet.Config{{Types: []group.Type{typ}, Logger: slog.New(slog.DiscardHandler)}}, nodes)...)
 }
 
 func (r *contactRun) node() *fleet.Node { return r.fleet.Node(r.IntN(len(r.fleet.Nodes()))) }
@@ -209,7 +212,8 @@ func (r *contactRun) deploy(old, next *contacts, rebuilds bool) {
 	r.call()
 }
 
-// expectIndexTools checks whether the list of indexes and doctor report an interruption, and whether node check warns of one.
+// expectIndexTools checks whether the list of indexes and doctor report an interruption, and whether node check warns
+// of one.
 func expectIndexTools(t *testing.T, n *fleet.Node, interrupted, warns bool) {
 	t.Helper()
 	all, listErr := n.Indexes(t.Context())
@@ -250,7 +254,9 @@ func TestHazard360_DeploysDoNotInterruptIndexes(t *testing.T) {
 func deployContacts(t *testing.T, seed uint64) {
 	const nodes = 5
 	b := contactSchema{}.build()
-	r := &contactRun{t, rand.New(rand.NewPCG(seed, 0)), startQuietly(t, nodes, b.typ), []*contacts{b}, make(map[string]contact)}
+	r := &contactRun{
+		t, rand.New(rand.NewPCG(seed, 0)), startQuietly(t, nodes, b.typ), []*contacts{b}, make(map[string]contact),
+	}
 	time.Sleep(2 * time.Second)
 	r.call()
 	for _, change := range r.Perm(4) {
@@ -276,15 +282,20 @@ func deployContacts(t *testing.T, seed uint64) {
 func TestAnOldClientFindsRenamedAndMigratedRows(t *testing.T) {
 	t.Parallel()
 	old, next := contactSchema{}.build(), contactSchema{renames: 1, migrations: 1, since: 1}.build()
-	n := fleettest.StartOn(t, fleettest.Memory, fleet.Config{Types: []group.Type{next.typ}, Admin: "127.0.0.1:0", AdminToken: "token-of-the-test", CallTimeout: 5 * time.Minute}).Node(0)
-	c, err := client.New(client.Config{Addresses: []string{n.AdminAddr()}, Token: "token-of-the-test", CallTimeout: 5 * time.Minute})
+	n := fleettest.StartOn(t, fleettest.Memory, fleet.Config{
+		Types: []group.Type{next.typ}, Admin: "127.0.0.1:0", AdminToken: "token-of-the-test", CallTimeout: 5 * time.Minute,
+	}).Node(0)
+	c, err := client.New(client.Config{
+		Addresses: []string{n.AdminAddr()}, Token: "token-of-the-test", CallTimeout: 5 * time.Minute,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	ctx, want := t.Context(), contact{"ann", "sings"}
 	for _, x := range old.indexes {
-		for errors.Is(n.AwaitIndex(ctx, "contact", x.name), group.ErrInvalidArgument) { // the node has yet to publish its build
+		// The node has yet to publish its build.
+		for errors.Is(n.AwaitIndex(ctx, "contact", x.name), group.ErrInvalidArgument) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
@@ -296,7 +307,9 @@ func TestAnOldClientFindsRenamedAndMigratedRows(t *testing.T) {
 			t.Errorf("index %s: %v, %v", x.name, got, err)
 		}
 	}
-	got, err := group.Atomically(ctx, c, func(tx group.Caller) (contact, error) { return old.indexes[0].get(ctx, tx, "ann") })
+	got, err := group.Atomically(ctx, c, func(tx group.Caller) (contact, error) {
+		return old.indexes[0].get(ctx, tx, "ann")
+	})
 	if got != want || err != nil {
 		t.Errorf("in a function: %v, %v", got, err)
 	}
@@ -318,9 +331,10 @@ type mailbook[R any] struct {
 func newMailbook[R any]() mailbook[R] {
 	d := group.DefineObject("book", func() *struct{} { return new(struct{}) }).OnDemand(group.OnDemand{})
 	table := group.Table(d, "rows", func(R) int { return 1 })
-	return mailbook[R]{d, table, group.CommandWithMeta(d, "put", func(m group.Meta, _ *struct{}, row R) (group.None, error) {
-		return group.None{}, table.In(m).Put(row)
-	})}
+	return mailbook[R]{d, table,
+		group.CommandWithMeta(d, "put", func(m group.Meta, _ *struct{}, row R) (group.None, error) {
+			return group.None{}, table.In(m).Put(row)
+		})}
 }
 
 func (b mailbook[R]) stores(t *testing.T, c group.Caller, object string, row R) {
@@ -337,8 +351,11 @@ func indexedMailbook() (mailbook[contact], *group.GlobalIndexOf[string, contact]
 
 func retypedMailbook() (mailbook[retypedContact], *group.GlobalIndexOf[string, retypedContact]) {
 	b := newMailbook[retypedContact]()
-	group.MigrateRows(b.table, 1, func(c contact) (retypedContact, error) { return retypedContact{c.Mail, len(c.Bio)}, nil })
-	return b, group.GlobalIndex(b.table, "mail", func(c retypedContact) string { return c.Mail }).Shards(1).SameKeysSince(1)
+	group.MigrateRows(b.table, 1, func(c contact) (retypedContact, error) {
+		return retypedContact{c.Mail, len(c.Bio)}, nil
+	})
+	return b, group.GlobalIndex(b.table,
+		"mail", func(c retypedContact) string { return c.Mail }).Shards(1).SameKeysSince(1)
 }
 
 func TestAnIndexThatCannotServeIsNotReady(t *testing.T) {

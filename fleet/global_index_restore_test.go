@@ -44,7 +44,8 @@ func TestFirstStatesJustAfterTheFirstStartCannotShareAKey(t *testing.T) {
 		state, err := r.EncodeState(&club{"chess"})
 		r.must(err)
 		r.must(r.node.AddConsensusGroup(r.ctx, "a", 1, r.clubs, fleet.WithInitialState(state)))
-		if err := r.node.AddConsensusGroup(r.ctx, "b", 1, r.clubs, fleet.WithInitialState(state)); !errors.Is(err, group.ErrDuplicate) {
+		if err := r.node.AddConsensusGroup(r.ctx, "b", 1, r.clubs, fleet.WithInitialState(state)); !errors.Is(err,
+			group.ErrDuplicate) {
 			r.Fatalf("the second object with the slug: %v", err)
 		}
 	})
@@ -103,10 +104,13 @@ func TestDuplicatesFromBeforeTheIndexCanBeRestored(t *testing.T) {
 				t.Fatalf("%+v: %s, %v; want %s", o, got, err, want)
 			}
 		}
-		const ann, bob, cy = `{club email "ann" [t/a t/a] []}`, `{club email "bob" [t/b] [other]}`, `{club email "cy" [t/b] [t/new]}`
+		const ann, bob, cy = `{club email "ann" [t/a t/a] []}`, `{club email "bob" [t/b] [other]}`,
+			`{club email "cy" [t/b] [t/new]}`
 		restores(view.RestoreOptions{DryRun: true}, group.ErrDuplicate, "2 [t/a t/new] ["+ann+" "+bob+"]")
-		restores(view.RestoreOptions{DryRun: true, KeepExisting: true, AllowDuplicates: true}, nil, "1 [t/a] ["+bob+" "+cy+"]")
-		restores(view.RestoreOptions{DryRun: true, Selection: view.Selection{Names: []string{"t/a"}}, As: "copy"}, nil, "1 [] []")
+		restores(view.RestoreOptions{DryRun: true, KeepExisting: true, AllowDuplicates: true}, nil,
+			"1 [t/a] ["+bob+" "+cy+"]")
+		restores(view.RestoreOptions{DryRun: true, Selection: view.Selection{Names: []string{"t/a"}}, As: "copy"},
+			nil, "1 [] []")
 		r.removes("t/a", "t/new")
 		restores(view.RestoreOptions{}, group.ErrDuplicate, "0 [] ["+ann+" "+bob+"]")
 		restores(view.RestoreOptions{AllowDuplicates: true}, nil, "2 [] ["+ann+" "+bob+"]")

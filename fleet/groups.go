@@ -63,8 +63,9 @@ func Restore() GroupOption {
 	return func(o *groupOptions) { o.Restore = true }
 }
 
-// AllowDuplicates lets [Restore] succeed even if several rows then share a key in a unique global index. Lookups of such a key fail until you change
-// or delete the extra rows, see [Node.IndexDuplicates]. Without Restore, the error is [group.ErrInvalidArgument].
+// AllowDuplicates lets [Restore] succeed even if several rows then share a key in a unique global index. Lookups of
+// such a key fail until you change or delete the extra rows, see [Node.IndexDuplicates]. Without Restore, the error is
+// [group.ErrInvalidArgument].
 func AllowDuplicates() GroupOption {
 	return func(o *groupOptions) { o.AllowDuplicates = true }
 }

@@ -17,7 +17,8 @@ import (
 
 // startLeavers starts nodes with LeaveOnShutdown, and adds the groups g0, g1 and so on with the value 1.
 func startLeavers(t *testing.T, nodes, groups int) *fleettest.Fleet {
-	f := fleettest.StartWith(t, slices.Repeat([]fleet.Config{{Types: []group.Type{counterType}, LeaveOnShutdown: true}}, nodes)...)
+	f := fleettest.StartWith(t,
+		slices.Repeat([]fleet.Config{{Types: []group.Type{counterType}, LeaveOnShutdown: true}}, nodes)...)
 	for i := range groups {
 		noErrors(t, f.Node(0).AddConsensusGroup(t.Context(), fmt.Sprint("g", i), 3, counterType))
 		mustAdd(t, f.Node(0), fmt.Sprint("g", i), 1, 1)
@@ -67,7 +68,8 @@ func TestHazard390_ANodeThatIsNeededDoesNotReportSuccess(t *testing.T) {
 		fleettest.Synctest(t, func(t *testing.T) {
 			f := startLeavers(t, size.nodes, size.groups)
 			err := shutDownAll(t, f.Node(0))[0]
-			if !errors.Is(err, fleet.ErrStillNeeded) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), reason) {
+			if !errors.Is(err, fleet.ErrStillNeeded) || !errors.Is(err, context.DeadlineExceeded) ||
+				!strings.Contains(err.Error(), reason) {
 				t.Errorf("the error is %v, want %q", err, reason)
 			}
 			f.Stop(0)

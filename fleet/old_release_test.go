@@ -161,7 +161,8 @@ func testRefusal(t *testing.T, release int) {
 
 		// One node is upgraded by mistake, and goes back.
 		f.start(2, current)
-		if err := f.activate(2); err == nil || !strings.Contains(err.Error(), runsOld) || !strings.Contains(err.Error(), "release 6 first") {
+		if err := f.activate(2); err == nil || !strings.Contains(err.Error(), runsOld) ||
+			!strings.Contains(err.Error(), "release 6 first") {
 			t.Fatalf("Activate among old nodes: %v", err)
 		}
 		if !f.reports(2, "releases_differ", "n0", runsOld) {
@@ -214,7 +215,8 @@ func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 		if !f.reports(3, "releases_differ", "n0", "runs release 5") {
 			t.Error("the new node does not report the old one")
 		}
-		if d, err := f.nodes[3].NodeDetail(f.ctx, "n0"); err != nil || d.Alive || !strings.Contains(d.Reason, "runs release 5") {
+		if d, err := f.nodes[3].NodeDetail(f.ctx, "n0"); err != nil || d.Alive ||
+			!strings.Contains(d.Reason, "runs release 5") {
 			t.Errorf("the new node describes the old one as %+v, %v", d.Node, err)
 		}
 		time.Sleep(70 * time.Second)

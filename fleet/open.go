@@ -106,7 +106,8 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, Founders: cfg.Founders, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
 		Rand: n.rand, NewID: parts.ID, Log: n.log, Exec: n.exec, Store: n.store, Wal: n.wal, Peers: n.peers, Catalog: n.catalog, Events: n.events,
 		Advertise: func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin()) }, ExplainUnreached: n.inspector.ExplainUnreached,
-		Voter: bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet, FleetName: cfg.FleetName,
+		Voter: bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet,
+		FleetName: cfg.FleetName,
 	}
 	if err := n.bootstrap.OpenName(); err != nil {
 		return nil, err

@@ -29,7 +29,8 @@ const unnoticed = 250 * time.Millisecond
 // startUnloading starts a fleet whose groups are unloaded soon.
 func startUnloading(t *testing.T, nodes int, leaseDrift time.Duration) *fleettest.Fleet {
 	return fleettest.StartWith(t, slices.Repeat([]fleet.Config{{
-		Types: []group.Type{visitType}, Defaults: group.Config{SleepAfter: 2 * time.Second, UnloadAfter: time.Second, LeaseDrift: leaseDrift},
+		Types:    []group.Type{visitType},
+		Defaults: group.Config{SleepAfter: 2 * time.Second, UnloadAfter: time.Second, LeaseDrift: leaseDrift},
 	}}, nodes)...)
 }
 
@@ -47,7 +48,8 @@ func visitWithin(t *testing.T, n *fleet.Node, name string, limit time.Duration) 
 		read, err = readVisits.Call(t.Context(), n, name)
 	}
 	if took := time.Since(began); err != nil || read != added || took > limit {
-		t.Errorf("%s through %s at %s: wrote %d and read %d in %s: %v", name, n.Name(), began.Format("04:05.000"), added, read, took, err)
+		t.Errorf("%s through %s at %s: wrote %d and read %d in %s: %v",
+			name, n.Name(), began.Format("04:05.000"), added, read, took, err)
 	}
 	return added
 }
@@ -77,7 +79,8 @@ func TestHazard427_LeadershipsSpreadOverThePeers(t *testing.T) {
 		var names []string
 		for i := range 30 {
 			name := fmt.Sprint("busy/", i)
-			if visitPromptly(t, f.Node(1), name); f.Leader(name) == 0 {
+			visitPromptly(t, f.Node(1), name)
+			if f.Leader(name) == 0 {
 				names = append(names, name)
 			}
 		}

@@ -41,7 +41,10 @@ func (g seekerGossip) Seek(addrs []string) {
 }
 
 func newSeeker(t *testing.T, network *memnet.Network, party int, join ...string) *seeker {
-	return &seeker{t: t, network: network, party: party, cfg: fleet.Config{Name: fmt.Sprint("n", party), DataDir: t.TempDir(), Join: join}}
+	return &seeker{
+		t: t, network: network, party: party,
+		cfg: fleet.Config{Name: fmt.Sprint("n", party), DataDir: t.TempDir(), Join: join},
+	}
 }
 
 func (s *seeker) seeks(addr string) (now, ever bool) {
@@ -56,10 +59,11 @@ func (s *seeker) start(name string) error {
 		s.Close()
 	}
 	s.cfg.FleetName, s.ever = name, nil
-	n, err := fleet.OpenWithSmallLog(s.t.Context(), s.cfg, deps.Node{Wire: s.network.Wire(s.party), Gossip: func(c gossip.Config) (peers.Gossip, error) {
-		g, err := s.network.Gossip(s.party)(c)
-		return seekerGossip{g, s}, err
-	}})
+	n, err := fleet.OpenWithSmallLog(s.t.Context(), s.cfg,
+		deps.Node{Wire: s.network.Wire(s.party), Gossip: func(c gossip.Config) (peers.Gossip, error) {
+			g, err := s.network.Gossip(s.party)(c)
+			return seekerGossip{g, s}, err
+		}})
 	if s.Node = n; err != nil {
 		return err
 	}

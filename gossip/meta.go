@@ -141,7 +141,8 @@ func (m Meta) encode() ([]byte, error) {
 		b = append(b, *f.value...)
 	}
 	if len(m.FleetName) > fieldLimit || !printable(m.FleetName) {
-		return nil, fmt.Errorf("%w: FleetName is %q: use at most %d bytes of printable UTF-8", ErrMeta, m.FleetName, fieldLimit)
+		return nil, fmt.Errorf("%w: FleetName is %q: use at most %d bytes of printable UTF-8",
+			ErrMeta, m.FleetName, fieldLimit)
 	}
 	if m.FleetName != "" || m.JoinOnly {
 		var flags byte

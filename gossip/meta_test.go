@@ -107,7 +107,8 @@ func TestMetaRoundTrip(t *testing.T) {
 
 func FuzzDecodeMeta(f *testing.F) {
 	seeds := fuzzseeds.Seeds{}
-	for name, m := range map[string]Meta{"whole": sampleMeta(), "least": {Node: 1}, "named": {Node: 1, FleetName: "prod", JoinOnly: true}} {
+	for name, m := range map[string]Meta{"whole": sampleMeta(), "least": {Node: 1},
+		"named": {Node: 1, FleetName: "prod", JoinOnly: true}} {
 		b, err := m.encode()
 		if err != nil {
 			f.Fatal(err)

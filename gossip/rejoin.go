@@ -94,7 +94,8 @@ func (g *Gossip) rejoinRound() time.Duration {
 	addrs, living, pause := g.absent()
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	if i := slices.IndexFunc(addrs, g.isSeed); i > 0 {
-		addrs[0], addrs[i] = addrs[i], addrs[0] // fresh nodes could create a fleet there, so other missing nodes must not crowd it out
+		// Fresh nodes could create a fleet there, so other missing nodes must not crowd it out.
+		addrs[0], addrs[i] = addrs[i], addrs[0]
 	}
 	limit := rejoinAtOnce
 	var alone time.Duration

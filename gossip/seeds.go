@@ -21,8 +21,8 @@ type Seed struct {
 	At   time.Time    // of the last attempt; zero before the first
 	Err  error        // one line: why no node is known there; ErrForeignFleet for a node of another fleet
 
-	// Fleet is the fleet to which the entry leads, or 0. Unlike Node, it is also set for a name that stands for several nodes, and
-	// for a node that advertises another address.
+	// Fleet is the fleet to which the entry leads, or 0. Unlike Node, it is also set for a name that stands for several
+	// nodes, and for a node that advertises another address.
 	Fleet ident.FleetID
 }
 
@@ -38,11 +38,12 @@ type seed struct {
 // dnsTimeout bounds the time to resolve all names.
 const dnsTimeout = 5 * time.Second
 
-// lookupsPerSecond is about how often all nodes together resolve each name of Config.Join. One node does so at most once a second.
+// lookupsPerSecond is about how often all nodes together resolve each name of Config.Join. One node does so at most
+// once a second.
 const lookupsPerSecond = 4
 
-// followSeeds starts a round of rejoin when a name of Config.Join gets a new address. While no node is missing, rounds are so rare that
-// fresh nodes behind the names would create a fleet of their own before the next one.
+// followSeeds starts a round of rejoin when a name of Config.Join gets a new address. While no node is missing, rounds
+// are so rare that fresh nodes behind the names would create a fleet of their own before the next one.
 func (g *Gossip) followSeeds() {
 	for {
 		_, living, _ := g.absent()
@@ -128,7 +129,8 @@ func (g *Gossip) Seeds() []Seed {
 	at := map[string]ident.NodeID{g.addr: g.meta.Node}
 	fleetAt, anyFleet := map[string]ident.FleetID{g.addr: g.meta.Fleet}, g.meta.Fleet
 	for _, m := range g.listed() {
-		if hasFresh := at[m.Addr] != 0 && fleetAt[m.Addr] == 0; m.Alive && !hasFresh { // a crashed predecessor seems alive for a while
+		// A crashed predecessor seems alive for a while.
+		if hasFresh := at[m.Addr] != 0 && fleetAt[m.Addr] == 0; m.Alive && !hasFresh {
 			at[m.Addr] = m.Node
 			fleetAt[m.Addr], anyFleet = m.Fleet, cmp.Or(anyFleet, m.Fleet)
 		}

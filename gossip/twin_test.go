@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// After a restart with the clock set back, a node hears of its previous process, which has a later start time and the same address.
+// After a restart with the clock set back, a node hears of its previous process, which has a later start time and the
+// same address.
 func TestThePreviousProcessIsNoTwin(t *testing.T) {
 	w := newWorld(t)
 	log := w.log()

@@ -33,17 +33,19 @@ import (
 // tx. A run that will be repeated may see objects at different moments, and its calls may fail. Its value, error or panic never reaches the caller.
 // A command that returns an error changes nothing, and fn may go on after it. Only [ErrWrongType] always fails the transaction.
 //
-// An operation whose answer depends on [Meta].Time may commit with the time of its call, and not that of the commit. The object has
-// then had no other command in between, so its time never goes back.
+// An operation whose answer depends on [Meta].Time may commit with the time of its call, and not that of the commit.
+// The object has then had no other command in between, so its time never goes back.
 //
-// After two conflicts, the transaction holds its objects while fn runs, and commands and other transactions wait for it. Its calls
-// renew the holds for up to 5 s, but a pause of about a second ends them. A slower function stays correct, but may never finish on a
-// busy object. If it has a conflict after the full 5 s for the second time, it fails with [ErrAborted].
+// After two conflicts, the transaction holds its objects while fn runs, and commands and other transactions wait for
+// it. Its calls renew the holds for up to 5 s, but a pause of about a second ends them. A slower function stays
+// correct, but may never finish on a busy object. If it has a conflict after the full 5 s for the second time, it fails
+// with [ErrAborted].
 //
 // The error is that of fn, unchanged, so [OutcomeOf] knows nothing about it. Otherwise it is a [StepError] if a command is refused at the commit, or a [CallError]. If the outcome is [Unknown], the transaction is
 // applied whole or not at all; see [AtomicallyWithKey]. The limits are those of [Transact]: 1,024 calls on 64 objects, which together count as one
 // command for [Config.MaxCommandBytes], and 1 MiB for the results of the commands. Objects of [OnDemand] types are created only for a command or
-// a key, but they may stay if the transaction does not commit. One that other calls keep creating and ending may also exist while fn holds it.
+// a key, but they may stay if the transaction does not commit. One that other calls keep creating and ending may also
+// exist while fn holds it.
 //
 // tx is safe for concurrent use, and makes its calls one at a time. Queries ignore [Stale], [Local] and [AnyMember], and those with [AsOf] are no part
 // of the transaction. The error is [ErrInvalidArgument] for a watch, a state machine, [Transact], [WithKey] or [WithCommandID], for a call after fn has
@@ -191,7 +193,8 @@ func explainFunction(err error) error {
 		failed.Err = fmt.Errorf("%w: %v", ErrAborted, gaveUp.Err)
 	}
 	if gaveUp.Overran {
-		failed.Err = fmt.Errorf("%w; a function can hold its objects for %v in total, and for about %v between two calls, and this one has lost its holds: make fewer calls, or do slow work beforehand",
+		failed.Err = fmt.Errorf("%w; a function can hold its objects for %v in total, "+
+			"and for about %v between two calls, and this one has lost its holds: make fewer calls, or do slow work beforehand",
 			failed.Err, typedef.MaxHoldTime, typedef.HoldTime)
 	}
 	if gaveUp.Conflicts > 0 {

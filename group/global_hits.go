@@ -9,7 +9,9 @@ import (
 )
 
 // decodeHits returns the hits whose rows still have their keys.
-func (x *GlobalIndexOf[K, R]) decodeHits(ctx context.Context, c Caller, read *globalindex.Read, found []globalindex.Hit) ([]Hit[R], error) {
+func (x *GlobalIndexOf[K, R]) decodeHits(
+	ctx context.Context, c Caller, read *globalindex.Read, found []globalindex.Hit,
+) ([]Hit[R], error) {
 	var newer *globalindex.NewerReader[R]
 	hits := make([]Hit[R], 0, len(found))
 	for _, h := range found {
@@ -31,7 +33,9 @@ func (x *GlobalIndexOf[K, R]) decodeHits(ctx context.Context, c Caller, read *gl
 		if hasKey {
 			hits = append(hits, Hit[R]{h.Place.Object, row})
 		} else if x.spec.Unique {
-			return nil, indexFailure(read, Final, fmt.Errorf("this build gives a row of object %q another key: give the index a new Version: %w", h.Place.Object, ErrStateMismatch))
+			return nil, indexFailure(read, Final,
+				fmt.Errorf("this build gives a row of object %q another key: give the index a new Version: %w",
+					h.Place.Object, ErrStateMismatch))
 		}
 	}
 	return hits, nil
@@ -66,7 +70,8 @@ func (x *GlobalIndexOf[K, R]) describe(ctx context.Context, c Caller, fresh bool
 	if tx, inside := c.(*transaction); inside {
 		c = tx.outside
 	}
-	result, err := readIndex(ctx, c, &globalindex.Read{Verb: globalindex.Describe, Type: x.source.typeName, Shape: x.declared().Shape, Fresh: fresh})
+	result, err := readIndex(ctx, c,
+		&globalindex.Read{Verb: globalindex.Describe, Type: x.source.typeName, Shape: x.declared().Shape, Fresh: fresh})
 	switch {
 	case errors.Is(err, ErrInvalidArgument): // from a node of release 6
 		return globalindex.Written{}, nil

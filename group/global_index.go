@@ -63,7 +63,8 @@ func (t *typedDefinition[S]) GlobalIndexes() []*globalindex.Declared {
 // rows, but each row that it returns has just been read from its object. See [GlobalRange.Including] to read your own writes.
 //
 // The fleet builds an index in the background once all its nodes have it. Until then, reads fail with [ErrIndexNotReady]. It builds the index again if the
-// keys change, see [GlobalIndexOf.Version]. To notice that, each node calls key and the migrations with a few made-up rows when it starts, and ignores a panic.
+// keys change, see [GlobalIndexOf.Version]. To notice that, each node calls key and the migrations with a few made-up
+// rows when it starts, and ignores a panic.
 //
 // A key, the row's own key and the name of the object have at most 1,000 bytes together when they are encoded, where an integer takes up to 16 and a
 // time up to 24. Beyond that, [Rows.Put] returns [ErrTableLimit]. Whoever may query an object may also read its rows through an index.
@@ -109,8 +110,9 @@ func (x *GlobalIndexOf[K, R]) must(err error) {
 }
 
 // Unique makes the index exact: no two rows have the same key, and [GlobalRange.Get] is linearizable. [Rows.Put] returns [ErrDuplicate] for a key that
-// another row has, in commands, timers, messages, transactions, edits and imports alike. A key is free as soon as the removal of its row is committed.
-// A transaction can move a key to another object, by deleting its row before it inserts the new one.
+// another row has, in commands, timers, messages, transactions, edits and imports alike. A key is free as soon as the
+// removal of its row is committed. A transaction can move a key to another object, by deleting its row before it
+// inserts the new one.
 //
 // A write that takes a key waits for one more commit, and so do the writes of the same object that share its log entry. While the key's part of the index or
 // its former owner is unavailable, such writes and lookups of the key fail with an error for which [IsTemporary] is true. All other writes work,
@@ -156,8 +158,9 @@ func (x *GlobalIndexOf[K, R]) Version(n int) *GlobalIndexOf[K, R] {
 // SameKeysSince declares that the migrations after a version of the rows or states change no keys of this index. The fleet then keeps the index as it is, so a
 // deploy with such a migration interrupts no reads or writes. Give the version that the rows had when the index was last built, and keep the declaration.
 //
-// Old nodes and clients read a migrated row like the result of a query: by the names of its fields, with zero for a field that is gone. Their read fails with
-// [ErrStateMismatch] if a field has another type, or if a field of the key is gone. grouptest.Pin and fleetctl node check report such a migration.
+// Old nodes and clients read a migrated row like the result of a query: by the names of its fields, with zero for a
+// field that is gone. Their read fails with [ErrStateMismatch] if a field has another type, or if a field of the key is
+// gone. grouptest.Pin and fleetctl node check report such a migration.
 //
 // Call it where the index is defined. It panics if version is not positive. It returns x.
 func (x *GlobalIndexOf[K, R]) SameKeysSince(version int) *GlobalIndexOf[K, R] {

@@ -20,7 +20,9 @@ type indexSource[R any] struct {
 }
 
 func (t *rowType[R]) indexSource() indexSource[R] {
-	return indexSource[R]{typeName: t.typeName, table: t.table.Name, all: t.global, mustBeOpen: t.mustBeOpen, rows: t.indexedRows}
+	return indexSource[R]{
+		typeName: t.typeName, table: t.table.Name, all: t.global, mustBeOpen: t.mustBeOpen, rows: t.indexedRows,
+	}
 }
 
 func (t *rowType[R]) indexedRows() *globalindex.Source[R] {

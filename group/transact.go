@@ -99,8 +99,8 @@ func (e *StepError) Unwrap() error { return e.Err }
 // [ErrInvalidArgument] for a state machine. The call times out instead if the first group by name does not answer, or if the
 // one that decides fails. If the outcome is [Unknown], the transaction goes on without its caller, and is still applied whole or not at all; see [TransactWithKey].
 //
-// A step can take a key of a unique global index that an earlier step in the list has freed in another object. The steps then run one
-// after another, at the cost of [Atomically].
+// A step can take a key of a unique global index that an earlier step in the list has freed in another object. The
+// steps then run one after another, at the cost of [Atomically].
 //
 // A transaction usually locks all of its groups but one, and returns after two commits in a row. After a conflict it takes one more for each group.
 // The commands, timers and linearizable queries of a locked group wait. A step may run several times, and is applied at most once.

@@ -7,8 +7,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
-// Few groups move at a time, so a plan begins with those that the next failure would hurt most. The others wait, such as groups that
-// keep their majority without a node that is drained.
+// Few groups move at a time, so a plan begins with those that the next failure would hurt most. The others wait, such
+// as groups that keep their majority without a node that is drained.
 func TestHazard117_GroupsThatTheNextFailureWouldStopMoveFirst(t *testing.T) {
 	in := Input{Nodes: setState(setState(fleetOf(4, 4, 4), 1, Draining), 2, Dead)}
 	for _, i := range []int{1, 5, 9} {

@@ -54,11 +54,13 @@ func Place(nodes []Node, census Census, g Group, policy Policy) (Target, bool) {
 	return m.target(added)
 }
 
-// catchUpLimit is how many members or leaders a node may lack, beyond the tolerance, and still be filled up with new leaders.
+// catchUpLimit is how many members or leaders a node may lack, beyond the tolerance, and still be filled up with new
+// leaders.
 const catchUpLimit = 8
 
-// firstLeader is nextLeader for a new group. A node that is far below its quotas would lead every new group for a long time, and
-// new groups are often the busy ones. So it only gets the same chance as the other members, and balancing fills it with older groups.
+// firstLeader is nextLeader for a new group. A node that is far below its quotas would lead every new group for a long
+// time, and new groups are often the busy ones. So it only gets the same chance as the other members, and balancing
+// fills it with older groups.
 func (m *model) firstLeader(g *group) *node {
 	next := m.nextLeader(g)
 	if next == nil || max(next.members.min-next.members.Have, next.leaders.min-next.leaders.Have) <= catchUpLimit {

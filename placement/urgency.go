@@ -11,7 +11,8 @@ type urgency int
 const (
 	// losesState: the group should have several members and has one. The next disk that fails takes its state along.
 	losesState urgency = iota
-	// leavesWhole: all running members of the group are on nodes that drain. Its state goes with them if they do not wait for the move.
+	// leavesWhole: all running members of the group are on nodes that drain. Its state goes with them if they do not wait
+	// for the move.
 	leavesWhole
 	// leavesMinority: the group has no majority without the nodes that drain.
 	leavesMinority

@@ -32,7 +32,8 @@ func newRestartsCommand() *cobra.Command {
 	var pause time.Duration
 	c := &cobra.Command{
 		Use: "restarts", Short: "Measure what callers notice of planned restarts", Args: cobra.NoArgs,
-		Long: "Closes one process after another and starts it again on its data, while the others send commands to all groups.",
+		Long: "Closes one process after another and starts it again on its data, " +
+			"while the others send commands to all groups.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch err := o.validate(3); {
 			case err != nil:
@@ -58,7 +59,9 @@ func newRestartsCommand() *cobra.Command {
 	return c
 }
 
-func measureRestarts(ctx context.Context, o *options, restarts, rate int, pause time.Duration, progress io.Writer) (restartsResult, error) {
+func measureRestarts(
+	ctx context.Context, o *options, restarts, rate int, pause time.Duration, progress io.Writer,
+) (restartsResult, error) {
 	r := restartsResult{Name: "raftfleet", options: *o, Restarts: restarts}
 	c, err := startChildren(ctx, o, progress)
 	if err != nil {
@@ -90,7 +93,8 @@ func measureRestarts(ctx context.Context, o *options, restarts, rate int, pause 
 			return r, err
 		}
 		longest := r.add(lap)
-		c.say("restart %d: %s led %d groups and took %.1f s; longest call %.0f ms", i+1, p.name, len(led), time.Since(began).Seconds(), longest)
+		c.say("restart %d: %s led %d groups and took %.1f s; longest call %.0f ms",
+			i+1, p.name, len(led), time.Since(began).Seconds(), longest)
 		if _, err := ask[bool](ctx, p, "Pace", pace); err != nil {
 			return r, err
 		}
@@ -124,11 +128,12 @@ func (r *restartsResult) add(lap Lap) (longest float64) {
 }
 
 func (r restartsResult) print(w io.Writer) error {
-	return printResult(w, r.JSON, r, fmt.Sprintf("restarts: %d of them, with %d groups in %d processes", r.Restarts, r.Groups, r.Processes), []row{
-		{"leaderships handed over", fmt.Sprintf("%12d", r.Led)},
-		{"calls through other nodes", fmt.Sprintf("%12d", r.Calls)},
-		{"longest call", fmt.Sprintf("%12.0f ms", r.LongestMS)},
-		{"calls over 250 ms", fmt.Sprintf("%12d", r.Slow)},
-		{"failures", fmt.Sprintf("%12d %s", r.Errors, r.FirstError)},
-	})
+	return printResult(w, r.JSON, r,
+		fmt.Sprintf("restarts: %d of them, with %d groups in %d processes", r.Restarts, r.Groups, r.Processes), []row{
+			{"leaderships handed over", fmt.Sprintf("%12d", r.Led)},
+			{"calls through other nodes", fmt.Sprintf("%12d", r.Calls)},
+			{"longest call", fmt.Sprintf("%12.0f ms", r.LongestMS)},
+			{"calls over 250 ms", fmt.Sprintf("%12d", r.Slow)},
+			{"failures", fmt.Sprintf("%12d %s", r.Errors, r.FirstError)},
+		})
 }

@@ -18,7 +18,8 @@ const inside = "FLEETCHAOS_INSIDE"
 
 func enclosed() bool { return os.Getenv(inside) != "" }
 
-// enclose runs this program again in its namespaces and returns its exit status. With offline, it also gets a network namespace.
+// enclose runs this program again in its namespaces and returns its exit status. With offline, it also gets a network
+// namespace.
 func enclose(args []string, offline bool) (status int, err error) {
 	runtime.LockOSThread() // the system kills the child when the thread that started it ends
 	defer runtime.UnlockOSThread()

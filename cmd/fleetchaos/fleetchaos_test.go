@@ -17,7 +17,8 @@ func TestMistakesNameTheFlag(t *testing.T) {
 	for args, want := range map[string]string{
 		"--for 0s": "--for", "--for soon": "--for", "--rate 0": "--rate", "--faults fire": "--faults", "fast": "fast", "--groups -1": "--groups",
 		"--round-trip 1s": "--round-trip", "--soak --groups 5": "--groups", "--soak --faults wipe": "--faults", "--soak --rate 1": "--rate",
-		"--platform --for 1m": "--for", "--rounds 2": "--platform", "--platform --rounds 0": "--rounds", "--platform --grace 15s": "--grace",
+		"--platform --for 1m": "--for", "--rounds 2": "--platform", "--platform --rounds 0": "--rounds",
+		"--platform --grace 15s": "--grace",
 	} {
 		var out, errs bytes.Buffer
 		if status := execute(strings.Fields(args), &out, &errs); status != 2 || !strings.Contains(errs.String(), want) || out.Len() > 0 {

@@ -129,7 +129,9 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 	f.IntVar(&s.groups, "groups", 0, "how many more groups clients call at random")
 	f.DurationVar(&s.roundTrip, "round-trip", 0, "steady round trip between zones, such as 70ms")
 	f.BoolVar(&s.soak, "soak", false, fmt.Sprintf("run a steady mix of all features with a fault every few minutes, and fail if anything keeps growing; --rate defaults to %d", soakRate))
-	f.BoolVar(&s.platform, "platform", false, fmt.Sprintf("replace the machines of a fleet of fleetd processes, with one crash; --groups defaults to %d, and --rate to %d", platformObjects, platformRate))
+	f.BoolVar(&s.platform, "platform", false,
+		fmt.Sprintf("replace the machines of a fleet of fleetd processes, with one crash; --groups defaults to %d, "+
+			"and --rate to %d", platformObjects, platformRate))
 	f.IntVar(&s.rounds, "rounds", 10, "with --platform: how many times every machine is replaced")
 	f.DurationVar(&s.grace, "grace", 2*time.Minute, "with --platform: the time between SIGTERM and SIGKILL")
 	f.StringVar(&s.fleetd, "fleetd", "", "with --platform: the path of fleetd (default: build it)")
@@ -151,13 +153,15 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 	case s.roundTrip < 0 || s.roundTrip > maxRoundTrip:
 		return nil, fmt.Errorf("--round-trip is %s: give 0s to %s", s.roundTrip, maxRoundTrip)
 	case s.platform && slices.ContainsFunc([]string{"for", "faults", "round-trip", "soak"}, f.Changed):
-		return nil, errors.New("--for, --faults, --round-trip and --soak do not work with --platform; --rounds sets the length of its run")
+		return nil, errors.New("--for, --faults, --round-trip and --soak do not work with --platform; " +
+			"--rounds sets the length of its run")
 	case !s.platform && slices.ContainsFunc([]string{"rounds", "grace", "fleetd"}, f.Changed):
 		return nil, errors.New("--rounds, --grace and --fleetd need --platform")
 	case s.rounds < 1:
 		return nil, fmt.Errorf("--rounds is %d: give at least 1", s.rounds)
 	case s.grace <= platform.StopMargin:
-		return nil, fmt.Errorf("--grace is %s: give more than %s, which a node keeps for its exit", s.grace, platform.StopMargin)
+		return nil, fmt.Errorf("--grace is %s: give more than %s, which a node keeps for its exit",
+			s.grace, platform.StopMargin)
 	case s.soak && s.groups > 0:
 		return nil, errors.New("--groups does not work with --soak, which creates its own objects")
 	case s.soak && f.Changed("rate") && s.rate < leastSoakRate:

@@ -20,13 +20,14 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/platform"
 )
 
-// With --platform, package platform replaces the machines of a fleet of fleetd processes under load. platform_cloud.go provides the machines,
-// and platform_load.go makes and checks the calls.
+// With --platform, package platform replaces the machines of a fleet of fleetd processes under load. platform_cloud.go
+// provides the machines, and platform_load.go makes and checks the calls.
 
 const (
 	platformRate, platformObjects = 200, 5000
 	leastMachines, mostMachines   = 3, 9
-	// stepPause is the time between two steps, and scaledPause the time for which the fleet rebalances before it shrinks again.
+	// stepPause is the time between two steps, and scaledPause the time for which the fleet rebalances before it shrinks
+	// again.
 	stepPause, scaledPause = time.Second, 15 * time.Second
 )
 
@@ -119,7 +120,10 @@ func (r *platformRun) replaceMachines(ctx context.Context, p *platform.Platform,
 			} else {
 				pause(ctx, stepPause)
 			}
-			step := platform.Step{Action: action, EarlyDNS: random.IntN(2) == 0, Crash: round == crashIn && action != platform.ScaleOut, LoseDisks: true}
+			step := platform.Step{
+				Action: action, EarlyDNS: random.IntN(2) == 0, Crash: round == crashIn &&
+					action != platform.ScaleOut, LoseDisks: true,
+			}
 			step.CrashAfter = time.Duration(random.Int64N(int64(2 * time.Second)))
 			r.progress(fmt.Sprintf("round %d: %s", round+1, action))
 			began := time.Now()
@@ -189,5 +193,6 @@ func (r *platformReport) print(w io.Writer) {
 	}
 	table.Flush()
 	fmt.Fprintf(w, "\nlost writes: %d\n", r.LostWrites)
-	fmt.Fprintf(w, "failed calls through ready nodes: %d, and %d more within %s of the crash\n", r.FailedCalls, r.FailedAtCrash, crashShadow)
+	fmt.Fprintf(w, "failed calls through ready nodes: %d, and %d more within %s of the crash\n",
+		r.FailedCalls, r.FailedAtCrash, crashShadow)
 }

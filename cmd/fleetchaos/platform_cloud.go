@@ -25,8 +25,9 @@ import (
 
 const readinessEvery = 250 * time.Millisecond
 
-// cloud implements platform.Cloud with fleetd processes. Each machine has a loopback address in the network namespace of the test.
-// The join names are in an /etc/hosts that only the test and its nodes see. Go caches that file for 5 s, which stands in for the TTL of a DNS record.
+// cloud implements platform.Cloud with fleetd processes. Each machine has a loopback address in the network namespace
+// of the test. The join names are in an /etc/hosts that only the test and its nodes see. Go caches that file for 5 s,
+// which stands in for the TTL of a DNS record.
 type cloud struct {
 	run   *platformRun
 	ctx   context.Context
@@ -114,8 +115,10 @@ func (c *cloud) flags(m *platform.Machine) []string {
 	ip := machineIP(m.Address)
 	return []string{
 		"run", "--name", m.String(), "--zone", fmt.Sprint("z", m.Zone+1), "--data", c.dataDir(m),
-		"--gossip", fmt.Sprint(ip, ":", gossipPort), "--listen", ip + ":7947", "--admin", adminAddr(m), "--join", strings.Join(join, ","),
-		"--leave-on-shutdown", "--drain-timeout", (c.run.settings.grace - platform.StopMargin).String(), "--purge-after", "1m",
+		"--gossip", fmt.Sprint(ip, ":", gossipPort), "--listen", ip + ":7947", "--admin", adminAddr(m),
+		"--join", strings.Join(join, ","),
+		"--leave-on-shutdown", "--drain-timeout", (c.run.settings.grace - platform.StopMargin).String(),
+		"--purge-after", "1m",
 		"--fleet", "chaos", fmt.Sprint("--join-only=", !m.Founder),
 	}
 }

@@ -27,7 +27,8 @@ const (
 	maxInFlight = 2048
 )
 
-// storedObject is what the test knows about a kv group with one value. Each write is a compare-and-set, so a later write cannot hide a loss.
+// storedObject is what the test knows about a kv group with one value. Each write is a compare-and-set, so a later
+// write cannot hide a loss.
 type storedObject struct {
 	sync.Mutex // held during a call
 
@@ -76,7 +77,8 @@ func (r *platformRun) call(ctx context.Context, i int, write bool) error {
 }
 
 func (o *storedObject) read(ctx context.Context, c *httpapi.Client, name string) (item kv.Item, err error) {
-	answer, err := c.Query(ctx, httpapi.Operation{Group: name, Type: "kv", Name: "get", Argument: []byte(`{"key":"k"}`)}, false, 0)
+	answer, err := c.Query(ctx,
+		httpapi.Operation{Group: name, Type: "kv", Name: "get", Argument: []byte(`{"key":"k"}`)}, false, 0)
 	if err == nil {
 		err = json.Unmarshal(answer, &item)
 	}

@@ -245,8 +245,10 @@ func newBackupRestore(a *app) *cobra.Command {
 	identityFlag(cmd, &identity)
 	cmd.Flags().BoolVar(&o.KeepExisting, "keep-existing", false, "skip groups that already exist in the fleet, and restore the others")
 	cmd.Flags().BoolVar(&o.DropLingering, "drop-lingering", false, "first remove selected groups that have ended, with their idempotency keys and effects")
-	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "change nothing, and check whether the restore would work once the selected groups are removed")
-	cmd.Flags().BoolVar(&o.AllowDuplicates, "allow-duplicates", false, "also restore rows that share a key in a unique global index; fix them afterward")
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false,
+		"change nothing, and check whether the restore would work once the selected groups are removed")
+	cmd.Flags().BoolVar(&o.AllowDuplicates, "allow-duplicates", false,
+		"also restore rows that share a key in a unique global index; fix them afterward")
 	cmd.Flags().StringVar(&o.As, "as", "", "restore the group under this name; needs exactly one --group")
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "restore the intact groups even if others are damaged or missing")
 	cmd.Flags().BoolVar(&o.PauseEffects, "pause-effects", false, "pause the effects of the restored groups until backup resume-effects; use this for rehearsals")

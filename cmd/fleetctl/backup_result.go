@@ -11,9 +11,11 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 )
 
-// listRefusedKeys repeats a refused dry run with duplicates allowed, because an error names only the first few. It returns the refusal if that had
-// another cause.
-func listRefusedKeys(ctx context.Context, c *httpapi.Client, files io.ReadCloser, o view.RestoreOptions, refusal error) (view.Restored, error) {
+// listRefusedKeys repeats a refused dry run with duplicates allowed, because an error names only the first few. It
+// returns the refusal if that had another cause.
+func listRefusedKeys(
+	ctx context.Context, c *httpapi.Client, files io.ReadCloser, o view.RestoreOptions, refusal error,
+) (view.Restored, error) {
 	defer files.Close()
 	o.AllowDuplicates = true
 	found, err := c.Restore(ctx, files, o)
@@ -23,18 +25,21 @@ func listRefusedKeys(ctx context.Context, c *httpapi.Client, files io.ReadCloser
 	return found, nil
 }
 
-// printRestored shows the result of a restore or of its dry run. refused says that the duplicates would block the restore.
+// printRestored shows the result of a restore or of its dry run. refused says that the duplicates would block the
+// restore.
 func (a *app) printRestored(done *view.Restored, o view.RestoreOptions, refused bool) error {
 	if done.Unindexed != "" {
 		a.warn("global indexes may still lack restored rows (%s): see fleetctl index ls", inWords(done.Unindexed))
 	}
 	if done.DuplicateKeys > 0 && !o.DryRun {
-		a.warn("lookups of %s fail until you change or delete the extra rows: see fleetctl index duplicates", plural(done.DuplicateKeys, "duplicate key"))
+		a.warn("lookups of %s fail until you change or delete the extra rows: see fleetctl index duplicates",
+			plural(done.DuplicateKeys, "duplicate key"))
 	}
 	var refusal error
 	if refused {
 		refusal = failure("the restore would be refused because of "+plural(done.DuplicateKeys, "duplicate key"),
-			"free the keys that objects in the fleet have, or restore with --allow-duplicates and then fix the rows", httpapi.KindRefused)
+			"free the keys that objects in the fleet have, or restore with --allow-duplicates and then fix the rows",
+			httpapi.KindRefused)
 	}
 	if a.json() {
 		if err := a.printJSON(done); err != nil {

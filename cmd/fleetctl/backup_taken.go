@@ -55,5 +55,6 @@ func (a *app) refuseTakenNames(ctx context.Context, in *storage, file string, o 
 		return nil
 	}
 	return failure(fmt.Sprintf("nothing was restored: the fleet has groups with names of the backup, such as %s", firstOf(taken, 20)),
-		"check with --dry-run, then remove them with fleetctl group rm --keep and repeat the command, or restore only the others with --keep-existing", httpapi.KindExists)
+		"check with --dry-run, then remove them with fleetctl group rm --keep and repeat the command, "+
+			"or restore only the others with --keep-existing", httpapi.KindExists)
 }

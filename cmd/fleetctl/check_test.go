@@ -39,7 +39,8 @@ func TestNodeCheckCanAllowAnIndexOutage(t *testing.T) {
 	s.node.Do(func(n *admintest.Node) {
 		n.CheckProblems = []view.Problem{{Kind: view.ProblemIndexInterrupted, Reason: "reads fail"}}
 	})
-	if code, _, errs := s.run("node", "check", "a"); code != exitUnhealthy || !strings.Contains(errs, "reads fail") || !strings.Contains(errs, "--allow-index-outage") {
+	if code, _, errs := s.run("node", "check", "a"); code != exitUnhealthy || !strings.Contains(errs, "reads fail") ||
+		!strings.Contains(errs, "--allow-index-outage") {
 		t.Errorf("exit %d, %q", code, errs)
 	}
 	s.ok("node", "check", "a", "--allow-index-outage")

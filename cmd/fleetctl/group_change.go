@@ -89,7 +89,9 @@ func newGroupAdd(a *app) *cobra.Command {
 			if err := a.proceed(ctx, yes, false, what); err != nil {
 				return err
 			}
-			body := httpapi.AddBody{Type: typeName, Replicas: replicas, Restore: restore, AllowDuplicates: allowDuplicates, Placement: p}
+			body := httpapi.AddBody{
+				Type: typeName, Replicas: replicas, Restore: restore, AllowDuplicates: allowDuplicates, Placement: p,
+			}
 			if err := a.request(ctx, sending(httpapi.AddGroup, name, body)); err != nil {
 				return err
 			}
@@ -106,7 +108,8 @@ func newGroupAdd(a *app) *cobra.Command {
 	on.flags(cmd)
 	cmd.Flags().StringVar(&from, "from", "", "add the groups named in this file, one per line (- for stdin); they get members on first use, and existing groups are skipped")
 	cmd.Flags().BoolVar(&restore, "restore", false, "start from the archive that group rm --keep created; this uses up the archive")
-	cmd.Flags().BoolVar(&allowDuplicates, "allow-duplicates", false, "with --restore, also restore rows that share a key in a unique global index; fix them afterward")
+	cmd.Flags().BoolVar(&allowDuplicates, "allow-duplicates", false,
+		"with --restore, also restore rows that share a key in a unique global index; fix them afterward")
 	return cmd
 }
 

@@ -43,7 +43,9 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 				a.printProblem(one.name, p)
 			}
 		}
-		s, err := imports[i].Check(ctx, f.dryRun, report, func(rows int) { line.show(func() string { return one.name + ": " + plural(rows, "row") + " checked" }) })
+		s, err := imports[i].Check(ctx, f.dryRun, report, func(rows int) {
+			line.show(func() string { return one.name + ": " + plural(rows, "row") + " checked" })
+		})
 		if line.clear(); err != nil {
 			return err
 		}
@@ -82,7 +84,9 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 	}
 	if f.dryRun {
 		done := map[string]any{"rows": rows, "dry_run": true, "pushes_out_history": crowded}
-		return a.say(done, "%s can be read for %s; keys and unique indexes within each object are checked by the import itself", plural(rows, "row"), firstOf(places, 5))
+		return a.say(done, "%s can be read for %s; "+
+			"keys and unique indexes within each object are checked by the import itself", plural(rows, "row"),
+			firstOf(places, 5))
 	}
 	if !slices.ContainsFunc(in.all, func(one input) bool { return one.table.Kind == relation.States }) && f.mode != string(relation.Update) {
 		a.warn("importing rows does not change the state of their objects: if a counter there numbers new rows, raise it with fleetctl import --mode update")

@@ -8,13 +8,15 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
 )
 
-// checkKeys reports the duplicates in a file. It fails only if it is interrupted, since the import itself checks each key again.
+// checkKeys reports the duplicates in a file. It fails only if it is interrupted, since the import itself checks each
+// key again.
 func (a *app) checkKeys(ctx context.Context, im *dataimport.Import, report func(*dataimport.Problem)) error {
 	a.searchDuplicates(ctx, im, func(progress func(int)) error { return im.Duplicates(ctx, 0, report, progress) })
 	return ctx.Err()
 }
 
-// withDuplicates takes the error of an import, which may be nil. If it has stopped at a duplicate, the result lists all of them with their keys.
+// withDuplicates takes the error of an import, which may be nil. If it has stopped at a duplicate, the result lists all
+// of them with their keys.
 func (a *app) withDuplicates(ctx context.Context, im *dataimport.Import, p *dataimport.Progress, stopped error) error {
 	problems, refused := errors.AsType[dataimport.Problems](stopped)
 	if !refused {

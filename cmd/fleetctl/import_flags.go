@@ -64,7 +64,8 @@ func newImport(a *app) *cobra.Command {
 	flags.StringVar(&f.decimal, "decimal", "", "decimal mark of numbers: . or ,")
 	flags.StringVar(&f.separator, "separator", "", "separator of CSV, if it is not a comma, a semicolon, a tab or |")
 	flags.BoolVar(&f.RawText, "raw-text", false, "keep text that is not UTF-8 as it is, instead of failing")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "check the format, the types and the unique global keys of the whole file, and change nothing")
+	flags.BoolVar(&f.dryRun, "dry-run", false,
+		"check the format, the types and the unique global keys of the whole file, and change nothing")
 	flags.BoolVar(&f.restart, "restart", false, "begin at the first row, even if an import of this file was interrupted")
 	flags.BoolVar(&f.keepChanges, "keep-changes", false, "continue an interrupted import even if rows that it has imported are gone or were undone")
 	yesFlag(cmd, &f.yes)

@@ -157,7 +157,8 @@ func (a *app) stoppedImport(name string, p *dataimport.Progress, err error) erro
 		a.printProblem(name, problem)
 	}
 	if more := len(problems) - shownProblems; more > 0 {
-		fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: and %d more; --dry-run lists all duplicates in global indexes", name, more)))
+		fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: and %d more; --dry-run lists all duplicates in global indexes",
+			name, more)))
 	}
 	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported%s%s.%s%s", name, plural(p.Rows+p.Partial, "row"),
 		textIf(p.Rows > 0, fmt.Sprintf(", %sthrough line %d", textIf(p.Partial > 0, "including all "), p.Line)),

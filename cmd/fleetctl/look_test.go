@@ -44,7 +44,10 @@ func TestTablesArePipedWithTabs(t *testing.T) {
 		}
 	}
 	for line, want := range map[string][]string{
-		"status":                          {"fleet\t00000000000f1ee7\n", "without leader\t1\n", "at risk\t1 group, one failure away", "catalog leader\ta\n", "no_leader\tstock\tno leader for 12s\tsee fleetctl group show stock\t\n"},
+		"status": {
+			"fleet\t00000000000f1ee7\n", "without leader\t1\n", "at risk\t1 group, one failure away", "catalog leader\ta\n",
+			"no_leader\tstock\tno leader for 12s\tsee fleetctl group show stock\t\n",
+		},
 		"node show b":                     {"name\tb\n", "since\t" + since + "\n", "not caught up\t1\n", "label http\thttp://127.0.0.1:8101\nlabel rack\t7\n", "\nNOT READY\tREASON\norders\tits member lacks 300 entries\n"},
 		"node show " + "0000000000000012": {"name\tc\n"},
 		"group show orders": {"leader\ta\n", "term\t4\n", "timers\t11\neffects\t12\n", "b\tz2\t2\tvoter\t16\t1\tok\t\n",

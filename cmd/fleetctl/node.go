@@ -34,14 +34,17 @@ func newNodeCheck(a *app) *cobra.Command {
 				return err
 			}
 			if allowOutage {
-				c.Problems = slices.DeleteFunc(c.Problems, func(p view.Problem) bool { return p.Kind == view.ProblemIndexInterrupted })
+				c.Problems = slices.DeleteFunc(c.Problems, func(p view.Problem) bool {
+					return p.Kind == view.ProblemIndexInterrupted
+				})
 				c.Critical = c.AtRisk > 0 || len(c.Problems) > 0
 			}
 			err = a.printCheck(&c)
 			if len(c.Problems) > 0 && c.Problems[0].Kind == view.ProblemIsolated {
 				err = failure(c.Problems[0].Reason, c.Problems[0].Remedy, httpapi.KindUnhealthy)
 			} else if len(c.Problems) > 0 && c.Problems[0].Kind == view.ProblemIndexInterrupted {
-				err = failure(c.Problems[0].Reason, c.Problems[0].Remedy+". To go on anyway, pass --allow-index-outage", httpapi.KindUnhealthy)
+				err = failure(c.Problems[0].Reason, c.Problems[0].Remedy+". To go on anyway, pass --allow-index-outage",
+					httpapi.KindUnhealthy)
 			} else if len(c.Problems) > 0 {
 				err = failure(fmt.Sprintf("node %s could not reconnect after a restart: %s", c.Node, c.Problems[0].Reason), c.Problems[0].Remedy, httpapi.KindUnhealthy)
 			} else if c.Critical {

@@ -110,8 +110,10 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.BoolVar(&s.TLSShared, "tls-shared", s.TLSShared, "accept certificates that do not name their node, such as one shared by all nodes; anyone who has one can then impersonate any node")
 	f.StringVar(&s.GossipKeysFile, "gossip-keys-file", s.GossipKeysFile, "file with the gossip encryption keys, one base64 key per line; the first key is used to encrypt")
 	f.Var(&s.Join, "join", "comma-separated gossip addresses of the nodes that create the fleet; use the same list on all nodes")
-	f.BoolVar(&s.JoinOnly, "join-only", s.JoinOnly, "never create a fleet, only join one; set it on all nodes once the fleet exists")
-	f.StringVar(&s.Fleet, "fleet", s.Fleet, "name of the fleet, such as shop-prod; the node joins only a fleet with this name")
+	f.BoolVar(&s.JoinOnly, "join-only", s.JoinOnly,
+		"never create a fleet, only join one; set it on all nodes once the fleet exists")
+	f.StringVar(&s.Fleet, "fleet", s.Fleet,
+		"name of the fleet, such as shop-prod; the node joins only a fleet with this name")
 	f.IntVar(&s.Weight, "weight", s.Weight, "this node's share of the members, relative to other nodes")
 	f.Var(&s.Label, "label", "label for this node, such as disk=ssd, which groups can require and other nodes can look up; can be repeated")
 	f.Var(&s.MemberMemory, "member-memory", "memory limit for groups, such as 2GiB; above it, idle groups are unloaded early; 0 means the default")
@@ -135,7 +137,9 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.SnapshotOnClose, "snapshot-on-close", "how long a stopping node may spend on snapshots, which save it from replaying commands at its next start; 0s turns them off")
 	f.BoolVar(&s.Local, "local", s.Local, "use short timeouts, for a fleet that runs on one machine")
 	f.Var(&s.DrainTimeout, "drain-timeout", "how long a stopping node waits for its members to move to other nodes; with 0s they are not moved")
-	f.BoolVar(&s.LeaveOnShutdown, "leave-on-shutdown", s.LeaveOnShutdown, "for disks that go away with their machines: a stopping node leaves the fleet for good, and exits with 0 only if its data is no longer needed")
+	f.BoolVar(&s.LeaveOnShutdown, "leave-on-shutdown", s.LeaveOnShutdown,
+		"for disks that go away with their machines: a stopping node leaves the fleet for good, "+
+			"and exits with 0 only if its data is no longer needed")
 	f.Var(&s.LogLevel, "log-level", "log level: debug, info, warn or error")
 	f.Var(&s.LogFormat, "log-format", "log format: console or json")
 	s.bindDeprecated(f)
@@ -285,7 +289,8 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 	case s.StabilizationWindow < 0:
 		return c, usageError{fmt.Errorf("--stabilization-window is %s: give 0s for the default, or more", s.StabilizationWindow)}
 	case s.DrainTimeout == 0 && s.LeaveOnShutdown:
-		return c, usageError{errors.New("--leave-on-shutdown needs time to move the replicas: set --drain-timeout to 15 s less than the grace period")}
+		return c, usageError{errors.New("--leave-on-shutdown needs time to move the replicas: " +
+			"set --drain-timeout to 15 s less than the grace period")}
 	case s.DrainTimeout < 0:
 		return c, usageError{fmt.Errorf("--drain-timeout is %s: give 0s or more", s.DrainTimeout)}
 	}

@@ -134,10 +134,17 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.DurationVar(&s.duration, "for", 0, "run seeds for this time (default 10s without --count)")
 	f.Uint64Var(&s.seed, "seed", 0, "the seed to run; with --for or --count, the first one")
 	f.Uint64Var(&s.count, "count", 0, "run this many seeds; with --mutants, at most this many for each bug (0: depends on the level)")
-	f.StringVar(&s.level, "level", "group", "what to simulate: group (groups on bare engines), fleet (whole nodes), all (both in turn), space (fleets on volumes that fill up), platform (fleets whose machines are replaced), model (applications against the model of what callers may see), or core (a random schedule of package consensus; needs --seed)")
-	f.StringVar(&s.target, "target", "all", fmt.Sprintf("with --level model: where the applications run: all, or one of %v", models(nil, 0, "")))
+	f.StringVar(&s.level, "level", "group",
+		"what to simulate: group (groups on bare engines), fleet (whole nodes), all (both in turn), "+
+			"space (fleets on volumes that fill up), platform (fleets whose machines are replaced), "+
+			"model (applications against the model of what callers may see), "+
+			"or core (a random schedule of package consensus; needs --seed)")
+	f.StringVar(&s.target, "target", "all",
+		fmt.Sprintf("with --level model: where the applications run: all, or one of %v", models(nil, 0, "")))
 	f.Var(&s.features, "features", "with --level model: give each case just these features, separated by commas: "+(model.All|model.AllTables).String())
-	f.StringVar(&s.theme, "theme", "", "with --level model: give each case only this theme; for the targets deploys, history, indexes, functions and progress")
+	f.StringVar(&s.theme, "theme", "",
+		"with --level model: give each case only this theme; for the targets deploys, history, indexes, "+
+			"functions and progress")
 	f.StringVar(&faults, "faults", "all", "allow only these kinds of faults, separated by commas: "+sim.AllFaults.String())
 	f.Int64Var(&s.steps, "steps", 0, "end the faults of a run after this many steps (0: depends on the seed)")
 	f.IntVar(&s.size.Nodes, "nodes", 0, "largest number of nodes (0: depends on the seed)")
@@ -214,7 +221,8 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 
 // levels are the values of --level, with the kinds of faults that each has.
 var levels = map[string]sim.Faults{
-	"group": sim.Groups.Faults(), "fleet": sim.Fleets.Faults(), "all": sim.AllFaults, "core": sim.AllFaults, "model": 0, "space": 0, "platform": 0,
+	"group": sim.Groups.Faults(), "fleet": sim.Fleets.Faults(), "all": sim.AllFaults, "core": sim.AllFaults, "model": 0,
+	"space": 0, "platform": 0,
 }
 
 // brokenWorlds are the values of --broken.

@@ -45,9 +45,12 @@ func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 	} else if !s.noShrink {
 		search.ShrinkRuns = shrinkRuns
 	}
-	chosen := slices.DeleteFunc(models(events, s.features, s.theme), func(m driver.Runner) bool { return s.target != "all" && s.target != m.String() })
+	chosen := slices.DeleteFunc(models(events, s.features, s.theme), func(m driver.Runner) bool {
+		return s.target != "all" && s.target != m.String()
+	})
 	if len(chosen) == 0 || s.json {
-		fmt.Fprintf(stderr, "fleetsim: --level model takes --target all or one of %v, and has no --json\n", models(nil, 0, ""))
+		fmt.Fprintf(stderr, "fleetsim: --level model takes --target all or one of %v, and has no --json\n",
+			models(nil, 0, ""))
 		return 2
 	}
 	if s.duration > 0 {

@@ -171,7 +171,8 @@ func tryAll(ctx context.Context, s *settings, g *plantedBuild, all []*trial, std
 
 // speedRank is the sort key of a trial: the kinds that take longest come first.
 func (t *trial) speedRank() int {
-	return slices.Index([]string{levelFleet, levelSpace, levelPlatform, levelTest, levelSearch, levelGroup, levelCore}, t.attempt[0].level)
+	return slices.Index([]string{levelFleet, levelSpace, levelPlatform, levelTest, levelSearch, levelGroup, levelCore},
+		t.attempt[0].level)
 }
 
 // run makes one attempt after another until one finds the bug.

@@ -61,8 +61,9 @@ type Config struct {
 	// The client keeps a connection to each, and to no others. Give at least two, so that it can fail over. A call takes one hop less if the
 	// group's leader is among them.
 	//
-	// If machines are replaced, give DNS names or a load balancer. A name is resolved for each new connection, and may stand for several nodes.
-	// While the node behind an address is not ready, the client keeps looking there for one that is.
+	// If machines are replaced, give DNS names or a load balancer. A name is resolved for each new connection, and may
+	// stand for several nodes. While the node behind an address is not ready, the client keeps looking there for one that
+	// is.
 	Addresses []string
 	// Zone is the zone in which this process runs. The client then sends its calls to nodes of that zone while one of them is ready, and no longer
 	// to the leader. So the fleet sees where the calls come from, see [group.Definition.LeadNearCallers], and a nearby replica answers queries with

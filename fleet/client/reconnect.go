@@ -9,19 +9,21 @@ import (
 	"time"
 )
 
-// An address may be a DNS name or a load balancer, behind which nodes come and go. A connection would stay with its node for as
-// long as that process runs, even if the node has left the fleet or never joins it.
+// An address may be a DNS name or a load balancer, behind which nodes come and go. A connection would stay with its
+// node for as long as that process runs, even if the node has left the fleet or never joins it.
 
 const (
 	// recheckEvery is about how often the client looks for another node behind an address whose node is not ready.
 	recheckEvery = 2 * time.Second
-	// dialStagger is how long the client waits for one IP address of a name before it also tries the next (RFC 8305, section 5).
+	// dialStagger is how long the client waits for one IP address of a name before it also tries the next (RFC 8305,
+	// section 5).
 	dialStagger = 250 * time.Millisecond
 )
 
 var errReplaced = errors.New("the node is not ready, and its address now leads to another one")
 
-// useAddress connects to an address, and moves to a ready node behind it when needed. It returns why the last stream has ended.
+// useAddress connects to an address, and moves to a ready node behind it when needed. It returns why the last stream
+// has ended.
 func (c *Client) useAddress(n *node) error {
 	s := c.openStream(n)
 	select {
@@ -48,8 +50,8 @@ func (c *Client) useAddress(n *node) error {
 	return context.Cause(s.ctx)
 }
 
-// findReplacement opens a second stream to the address of s. It returns that stream if it leads to another node of the fleet that
-// is ready, and otherwise nil.
+// findReplacement opens a second stream to the address of s. It returns that stream if it leads to another node of the
+// fleet that is ready, and otherwise nil.
 func (c *Client) findReplacement(s *stream) *stream {
 	next := c.openStream(s.node)
 	select {
@@ -65,8 +67,8 @@ func (c *Client) findReplacement(s *stream) *stream {
 	return nil
 }
 
-// dialTCP is the default of Config.Dial. A net.Dialer would always begin with the same IP address of a name, and wait for seconds if
-// that machine is gone.
+// dialTCP is the default of Config.Dial. A net.Dialer would always begin with the same IP address of a name, and wait
+// for seconds if that machine is gone.
 func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -84,7 +86,9 @@ func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 }
 
 // dialAny tries one or more IP addresses in random order, and returns the first connection, or else the first error.
-func dialAny(ctx context.Context, ips []string, dial func(context.Context, string) (net.Conn, error)) (conn net.Conn, err error) {
+func dialAny(
+	ctx context.Context, ips []string, dial func(context.Context, string) (net.Conn, error),
+) (conn net.Conn, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {

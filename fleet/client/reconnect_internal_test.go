@@ -25,7 +25,8 @@ func TestDialingPassesOverMachinesThatAreGone(t *testing.T) {
 		}
 		for range 64 {
 			ctx, cancel := context.WithTimeout(t.Context(), connectTimeout)
-			if _, err := dialAny(ctx, []string{"gone", "gone", "gone", "stopped", "a", "b"}, dial); err != nil || ctx.Err() != nil {
+			if _, err := dialAny(ctx, []string{"gone", "gone", "gone", "stopped", "a", "b"}, dial); err != nil ||
+				ctx.Err() != nil {
 				t.Fatal(err, ctx.Err())
 			}
 			cancel()

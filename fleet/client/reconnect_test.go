@@ -11,8 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 )
 
-// The client's only address is a name. It leads first to a node that keeps running and never joins, then to the fleet's only
-// node, and finally to that node's replacement.
+// The client's only address is a name. It leads first to a node that keeps running and never joins, then to the fleet's
+// only node, and finally to that node's replacement.
 func TestAClientFollowsItsNameToNewMachines(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()

@@ -49,12 +49,13 @@ type RestoreOptions struct {
 	// PauseEffects keeps the effects of the restored groups from running until they are resumed, for example to rehearse a restore. If all
 	// groups are selected, that includes groups that are added later. Calls, timers and hooks work as usual.
 	PauseEffects bool
-	// DryRun changes nothing. It reads the selected states, checks their types and their keys in unique global indexes, and returns the result or
-	// the refusal of the restore. Unless KeepExisting is set, it assumes that you first remove the selected groups that the fleet has now, and
-	// lists them in [Restored.Existing]. It reserves no keys.
+	// DryRun changes nothing. It reads the selected states, checks their types and their keys in unique global indexes,
+	// and returns the result or the refusal of the restore. Unless KeepExisting is set, it assumes that you first remove
+	// the selected groups that the fleet has now, and lists them in [Restored.Existing]. It reserves no keys.
 	DryRun bool
-	// AllowDuplicates restores selected groups even if several rows then share a key in a unique global index. Lookups of such a key fail, and no
-	// other row can take it, until you change or delete the extra rows. A full restore into an empty fleet always allows duplicates.
+	// AllowDuplicates restores selected groups even if several rows then share a key in a unique global index. Lookups of
+	// such a key fail, and no other row can take it, until you change or delete the extra rows. A full restore into an
+	// empty fleet always allows duplicates.
 	AllowDuplicates bool
 }
 
@@ -91,18 +92,20 @@ type Restored struct {
 	Already int      `json:"already"` // that an earlier attempt to restore the same backup had added
 	Damaged []string `json:"damaged"` // groups whose states are damaged
 	Missing []string `json:"missing"` // groups whose states are not in the backup
-	// Existing are the groups that were left out because of [RestoreOptions.KeepExisting], sorted. See also [RestoreOptions.DryRun].
+	// Existing are the groups that were left out because of [RestoreOptions.KeepExisting], sorted. See also
+	// [RestoreOptions.DryRun].
 	Existing []string `json:"existing,omitempty"`
 	// Unlisted says that the list at the end of the backup is damaged or missing. It may have had other groups, which nobody can name.
 	Unlisted bool `json:"unlisted"`
 	// Unconfirmed is [Backup.Unconfirmed].
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
-	// DuplicateKeys counts the keys of unique global indexes that several rows have after the restore, and Duplicates lists the first 1,000. Both are
-	// also set if the restore is refused because of them. For a full restore or a new name, only a dry run sets them.
+	// DuplicateKeys counts the keys of unique global indexes that several rows have after the restore, and Duplicates
+	// lists the first 1,000. Both are also set if the restore is refused because of them. For a full restore or a new
+	// name, only a dry run sets them.
 	DuplicateKeys int                 `json:"duplicate_keys,omitempty"`
 	Duplicates    []RestoredDuplicate `json:"duplicates,omitempty"`
-	// Unindexed is empty if the global indexes have all restored rows. Otherwise it says why the restore has stopped waiting for them. They then catch
-	// up in the background.
+	// Unindexed is empty if the global indexes have all restored rows. Otherwise it says why the restore has stopped
+	// waiting for them. They then catch up in the background.
 	Unindexed string `json:"unindexed,omitempty"`
 }
 
@@ -111,7 +114,8 @@ type RestoredDuplicate struct {
 	Type  string `json:"type"`
 	Index string `json:"index"`
 	Key   string `json:"key"` // as text, with strings in quotes
-	// InBackup has the object of each restored row with the key, for at most 10 rows. InFleet has the objects of the other rows.
+	// InBackup has the object of each restored row with the key, for at most 10 rows. InFleet has the objects of the other
+	// rows.
 	InBackup []string `json:"in_backup"`
 	InFleet  []string `json:"in_fleet,omitempty"`
 }

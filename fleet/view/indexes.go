@@ -4,21 +4,24 @@ import "encoding/json"
 
 // The states of a [GlobalIndex].
 const (
-	IndexWaiting    = "waiting"    // the fleet does not build or update it, usually because the builds of some nodes lack it
+	// The fleet does not build or update it, usually because the builds of some nodes lack it.
+	IndexWaiting    = "waiting"
 	IndexBuilding   = "building"   // existing rows are being indexed, and reads fail
 	IndexDuplicates = "duplicates" // it is unique, and several rows have the same key
 	IndexReady      = "ready"
 	IndexRebuilding = "rebuilding" // it serves reads while it is built again
 	IndexDropping   = "dropping"
-	// IndexInterrupted means that the builds of some or all nodes cannot use the index as the fleet has it. Waits says why.
+	// IndexInterrupted means that the builds of some or all nodes cannot use the index as the fleet has it. Waits says
+	// why.
 	IndexInterrupted = "interrupted"
 )
 
 // ProblemIndexDuplicates is the Kind of the [Problem] of a global index with duplicates. Its Thing is the type, a slash and the name.
 const ProblemIndexDuplicates = "global_index_duplicates"
 
-// ProblemIndexInterrupted is the Kind of the [Problem] of a global index that a deploy or a rollback keeps from serving. In a [NodeCheck], it says
-// that more calls fail if the deploy continues with that node. Its Thing is the type, a slash and the name.
+// ProblemIndexInterrupted is the Kind of the [Problem] of a global index that a deploy or a rollback keeps from
+// serving. In a [NodeCheck], it says that more calls fail if the deploy continues with that node. Its Thing is the
+// type, a slash and the name.
 const ProblemIndexInterrupted = "global_index_interrupted"
 
 // A GlobalIndex is one that the fleet has, or that the build of some node declares. It has no keys and no rows.

@@ -162,8 +162,8 @@ type NodeCheck struct {
 	// Unchecked counts objects that may have a state which only this node's build can serve, and that were not read to find out.
 	Unchecked int `json:"unchecked,omitempty"`
 	// Problems says why the node could not connect to some others after a restart: they do not trust its certificate, or it does not trust theirs.
-	// It also has a problem of the kind [ProblemIsolated] for each node that reaches the others only through this one, and last one of the kind
-	// [ProblemIndexInterrupted] for each global index that the running deploy interrupts.
+	// It also has a problem of the kind [ProblemIsolated] for each node that reaches the others only through this one, and
+	// last one of the kind [ProblemIndexInterrupted] for each global index that the running deploy interrupts.
 	Problems []Problem `json:"problems,omitempty" msgpack:",omitempty"`
 }
 
@@ -348,7 +348,17 @@ const ProblemIsolated = "node_isolated"
 
 // Problem is something that an operator should know, with a remedy.
 type Problem struct {
-	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_isolated, link_broken, link_lossy, node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, fleet_name_differs, join_list_outdated, starting, certificate, address_unresolved, udp_blocked, gossip_blocked, releases_differ, tokens_differ, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind, history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs, global_index_interrupted, global_index_unknown
+	// Kind is one of these:
+	// no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_isolated, link_broken, link_lossy,
+	// node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice,
+	// groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ,
+	// effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed,
+	// removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, fleet_name_differs, join_list_outdated,
+	// starting, certificate, address_unresolved, udp_blocked, gossip_blocked, releases_differ, tokens_differ,
+	// index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind,
+	// history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs,
+	// global_index_interrupted, global_index_unknown.
+	Kind   string `json:"kind"`
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`
 	Remedy string `json:"remedy,omitempty"`

@@ -9,7 +9,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 )
 
-// survey serves the verbs globalindex.Owners and globalindex.Confirm. Only one transaction runs at a time, so no key is contended.
+// survey serves the verbs globalindex.Owners and globalindex.Confirm. Only one transaction runs at a time, so no key is
+// contended.
 func survey(groups []*Group, r *globalindex.Read) *globalindex.Survey {
 	s := new(globalindex.Survey)
 	for _, x := range r.Facts.Indexes {

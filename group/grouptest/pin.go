@@ -20,8 +20,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
-// Pin compares what a type stores with a file: the fields of its state, its tables, streams and global indexes, and its commands and effects with their arguments. The test fails on a
-// change that would lose data, stop groups or interrupt a global index, and says what to do:
+// Pin compares what a type stores with a file: the fields of its state, its tables, streams and global indexes, and its
+// commands and effects with their arguments. The test fails on a change that would lose data, stop groups or interrupt
+// a global index, and says what to do:
 //
 //	func TestRoomsCanBeDeployed(t *testing.T) { grouptest.Pin(t, rooms, "testdata/room.pin") }
 //
@@ -49,7 +50,8 @@ func Pin(t testing.TB, typ group.Type, file string) {
 	}
 	had := linesOf(pins)
 	// Old lines stay: groups that are seldom used keep what older builds stored.
-	stored := slices.Concat(slices.DeleteFunc(slices.Clone(pins), pin.isGlobal), pinsOf(schema), keyPins(schema.Tables, pins))
+	stored := slices.Concat(slices.DeleteFunc(slices.Clone(pins), pin.isGlobal), pinsOf(schema),
+		keyPins(schema.Tables, pins))
 	all := linesOf(append(globalPins(indexes, pins), stored...))
 	if len(broken) > 0 || slices.Equal(all, had) && err == nil {
 		return
@@ -88,7 +90,8 @@ func (p pin) isInside(outer pin) bool {
 	return p.owner == outer.owner && p.name == outer.name && (outer.path == "" || p.owner == "key" || p.owner == "index" || strings.HasPrefix(p.path+".", outer.path+"."))
 }
 
-var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer|key|index|global)\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
+var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer|key|index|global)` +
+	`\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
 
 func readPins(file string) ([]pin, error) {
 	text, err := textfile.Read(file)

@@ -30,7 +30,10 @@ func globalPins(indexes []*globalindex.Declared, old []pin) (pins []pin) {
 			}
 		}
 		if !d.Dropped {
-			pins = append(pins, pin{owner: globalOwner, name: d.Name, path: strconv.Quote(d.Table), shape: fmt.Sprintf("%s,%d,%s", kind, d.Rows.Version, form)})
+			pins = append(pins, pin{
+				owner: globalOwner, name: d.Name, path: strconv.Quote(d.Table),
+				shape: fmt.Sprintf("%s,%d,%s", kind, d.Rows.Version, form),
+			})
 		}
 	}
 	return pins
@@ -59,24 +62,32 @@ func (p pin) checkGlobal(indexes []*globalindex.Declared) string {
 	case !was.Unique && (i < 0 || indexes[i].Dropped):
 		return ""
 	case i < 0:
-		return fmt.Sprintf("the unique global index %q is gone, so its rows could not be changed: deploy it with Dropped() first", p.name)
+		return fmt.Sprintf("the unique global index %q is gone, so its rows could not be changed: "+
+			"deploy it with Dropped() first", p.name)
 	}
-	const rebuild = "Add an index with another name, or give this one a new Version to accept that reads fail until it is rebuilt"
+	const rebuild = "Add an index with another name, " +
+		"or give this one a new Version to accept that reads fail until it is rebuilt"
 	switch d := indexes[i]; {
 	case was.Unique && !d.Unique:
-		return fmt.Sprintf("global index %q is no longer Unique, so its rows could not be changed: keep it with Dropped(), and add an index with another name", p.name)
+		return fmt.Sprintf("global index %q is no longer Unique, so its rows could not be changed: "+
+			"keep it with Dropped(), and add an index with another name", p.name)
 	case !strings.HasPrefix(was.Form, strconv.Itoa(d.Version)+"-"), d.Dropped && d.Maintains(was):
 	case was.Unique != d.Unique || was.Table != d.Table:
 		return fmt.Sprintf("global index %q has become Unique, or covers other rows. %s", p.name, rebuild)
 	case d.Shape == was && slices.Contains(d.Rekeys, rows):
-		return fmt.Sprintf("global index %q has SameKeysSince, but the migration from version %d changes the keys of a sample row. %s", p.name, rows, rebuild)
+		return fmt.Sprintf("global index %q has SameKeysSince, "+
+			"but the migration from version %d changes the keys of a sample row. %s", p.name, rows, rebuild)
 	case !d.Maintains(was):
-		return fmt.Sprintf("the keys of global index %q have changed, through its functions or a migration. %s", p.name, rebuild)
+		return fmt.Sprintf("the keys of global index %q have changed, through its functions or a migration. %s",
+			p.name, rebuild)
 	case !d.Computes(was):
-		return fmt.Sprintf("global index %q would be rebuilt for another version of its rows, and reads would fail from the first node of the deploy on. "+
-			"If no migration changes its keys, declare it with SameKeysSince(%d). Otherwise give it a new Version", p.name, d.BuiltAt[was.Form])
+		return fmt.Sprintf("global index %q would be rebuilt for another version of its rows, "+
+			"and reads would fail from the first node of the deploy on. "+
+			"If no migration changes its keys, declare it with SameKeysSince(%d). Otherwise give it a new Version",
+			p.name, d.BuiltAt[was.Form])
 	case rows < d.Rows.ReadBy:
-		return fmt.Sprintf("old nodes and clients could not read migrated rows through global index %q: keep the fields of its key, and give a field "+
+		return fmt.Sprintf("old nodes and clients could not read migrated rows through global index %q: "+
+			"keep the fields of its key, and give a field "+
 			"whose type changes a new name. To accept failed reads during the deploy, delete this line", p.name)
 	}
 	return ""

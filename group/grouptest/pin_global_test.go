@@ -59,7 +59,8 @@ func TestPinOfGlobalIndexes(t *testing.T) {
 		years, err := strconv.Atoi(s.Age)
 		return replaced{s.Mail, years}, err
 	}
-	none, unique, lagging := subscribers[subscriber](nil, nil, ""), subscribers(mail, nil, "unique"), subscribers(mail, nil, "")
+	none, unique, lagging := subscribers[subscriber](nil, nil, ""), subscribers(mail, nil, "unique"),
+		subscribers(mail, nil, "")
 	type builds = []group.Type
 	for name, c := range map[string]struct {
 		builds builds
@@ -73,15 +74,23 @@ func TestPinOfGlobalIndexes(t *testing.T) {
 		"made unique":           {builds{lagging, unique}, "has become Unique"},
 		"other keys":            {builds{lagging, subscribers(folded, nil, "")}, "have changed"},
 		"a new version":         {builds{lagging, subscribers(folded, nil, "version")}, ""},
-		"other keys after that": {builds{lagging, subscribers(folded, nil, "version"), subscribers(mail, nil, "version")}, "have changed"},
-		"a migration":           {builds{lagging, subscribers(mail, trim, "")}, "SameKeysSince(1)"},
-		"the same keys":         {builds{lagging, subscribers(mail, trim, "same")}, ""},
-		"a promise withdrawn":   {builds{subscribers(mail, trim, "same"), subscribers(mail, trim, "")}, "SameKeysSince(1)"},
-		"a late promise":        {builds{subscribers(mail, trim, ""), subscribers(mail, trim, "same")}, "SameKeysSince(2)"},
-		"a false promise":       {builds{lagging, subscribers(mail, fold, "same")}, "changes the keys of a sample row"},
-		"a replaced field":      {builds{lagging, subscribers(func(r replaced) string { return r.Mail }, replace, "same")}, ""},
-		"a retyped field":       {builds{lagging, subscribers(func(r retyped) string { return r.Mail }, retype, "same")}, "old nodes and clients"},
-		"a moved key":           {builds{lagging, subscribers(func(r moved) string { return r.Address }, move, "same")}, "old nodes and clients"},
+		"other keys after that": {
+			builds{lagging, subscribers(folded, nil, "version"), subscribers(mail, nil, "version")}, "have changed",
+		},
+		"a migration":         {builds{lagging, subscribers(mail, trim, "")}, "SameKeysSince(1)"},
+		"the same keys":       {builds{lagging, subscribers(mail, trim, "same")}, ""},
+		"a promise withdrawn": {builds{subscribers(mail, trim, "same"), subscribers(mail, trim, "")}, "SameKeysSince(1)"},
+		"a late promise":      {builds{subscribers(mail, trim, ""), subscribers(mail, trim, "same")}, "SameKeysSince(2)"},
+		"a false promise":     {builds{lagging, subscribers(mail, fold, "same")}, "changes the keys of a sample row"},
+		"a replaced field": {
+			builds{lagging, subscribers(func(r replaced) string { return r.Mail }, replace, "same")}, "",
+		},
+		"a retyped field": {
+			builds{lagging, subscribers(func(r retyped) string { return r.Mail }, retype, "same")}, "old nodes and clients",
+		},
+		"a moved key": {
+			builds{lagging, subscribers(func(r moved) string { return r.Address }, move, "same")}, "old nodes and clients",
+		},
 	} {
 		file, seen := filepath.Join(t.TempDir(), "list.pin"), &complaints{TB: t}
 		for _, typ := range c.builds {
@@ -94,7 +103,8 @@ func TestPinOfGlobalIndexes(t *testing.T) {
 }
 
 func TestPinAddsGlobalIndexesToAnOlderFile(t *testing.T) {
-	file, typ := filepath.Join(t.TempDir(), "list.pin"), subscribers(func(s subscriber) string { return s.Mail }, nil, "unique")
+	file, typ := filepath.Join(t.TempDir(), "list.pin"),
+		subscribers(func(s subscriber) string { return s.Mail }, nil, "unique")
 	Pin(t, typ, file)
 	whole, _ := os.ReadFile(file)
 	older := regexp.MustCompile(`(?m)^global .*\n`).ReplaceAll(whole, nil)

@@ -13,7 +13,8 @@ import (
 type Indexes interface {
 	Prepare(ctx context.Context, types []string) error
 	UniqueShapes() map[string][]globalindex.Shape
-	Owners(ctx context.Context, typeName string, shape globalindex.Shape, keys [][]byte) (map[string][]globalindex.Place, error)
+	Owners(ctx context.Context, typeName string, shape globalindex.Shape,
+		keys [][]byte) (map[string][]globalindex.Place, error)
 }
 
 // compareKeys serves relation.Edit.CheckKeys.
@@ -21,7 +22,9 @@ func (ed *Editor) compareKeys(ctx context.Context, e *relation.Edit) ([]relation
 	if err := ed.Indexes.Prepare(ctx, []string{e.Table.Type}); err != nil {
 		return nil, err
 	}
-	shapes := slices.DeleteFunc(ed.Indexes.UniqueShapes()[e.Table.Type], func(s globalindex.Shape) bool { return s.Table != e.Table.Source })
+	shapes := slices.DeleteFunc(ed.Indexes.UniqueShapes()[e.Table.Type], func(s globalindex.Shape) bool {
+		return s.Table != e.Table.Source
+	})
 	if len(shapes) == 0 {
 		return slices.Repeat([]relation.Comparison{{NoUniqueIndex: true}}, len(e.Changes)), nil
 	}

@@ -14,8 +14,8 @@ import (
 // ErrCannotCheckKeys means that a node has not listed the unique keys of rows.
 var ErrCannotCheckKeys = errors.New("a node runs release 6 or older, which cannot check keys")
 
-// Duplicates reports each row whose key in a unique global index belongs to a stored row or to an earlier line, in the order of the lines. It leaves
-// out the first skip batches and the lines that cannot be read, and changes nothing.
+// Duplicates reports each row whose key in a unique global index belongs to a stored row or to an earlier line, in the
+// order of the lines. It leaves out the first skip batches and the lines that cannot be read, and changes nothing.
 func (im *Import) Duplicates(ctx context.Context, skip int, report func(*Problem), progress func(rows int)) error {
 	readable := func(yield func(*Row, error) bool) {
 		for row, err := range im.Rows {
@@ -46,15 +46,19 @@ func (im *Import) Duplicates(ctx context.Context, skip int, report func(*Problem
 	return nil
 }
 
-// Explain takes the problems at which Run has stopped. An object refuses only its first duplicate and does not name the key, so Explain replaces those
-// problems by all duplicates in the rest of the file. After an error, the result has those that it has found so far.
-func (im *Import) Explain(ctx context.Context, p *Progress, stopped Problems, progress func(rows int)) (Problems, error) {
+// Explain takes the problems at which Run has stopped. An object refuses only its first duplicate and does not name the
+// key, so Explain replaces those problems by all duplicates in the rest of the file. After an error, the result has
+// those that it has found so far.
+func (im *Import) Explain(
+	ctx context.Context, p *Progress, stopped Problems, progress func(rows int),
+) (Problems, error) {
 	if !slices.ContainsFunc(stopped, (*Problem).isDuplicate) {
 		return stopped, nil
 	}
 	var all Problems
 	explained := make(map[int]bool)
-	err := im.Duplicates(ctx, p.Batches, func(found *Problem) { all, explained[found.Line] = append(all, found), true }, progress)
+	err := im.Duplicates(ctx, p.Batches,
+		func(found *Problem) { all, explained[found.Line] = append(all, found), true }, progress)
 	for _, problem := range stopped {
 		if !problem.isDuplicate() || !explained[problem.Line] {
 			all = append(all, problem)
@@ -137,7 +141,9 @@ func (f *fileKeys) add(r *keyedRow, report func(*Problem)) {
 		k := &r.keys[i]
 		if where, taken := f.ownerOf(k, r.id); taken {
 			accepted = false
-			report(&Problem{Line: r.line, Message: fmt.Sprintf("global index %q: %s: %s%s", k.Index, duplicateText, k.Key, where)})
+			report(&Problem{
+				Line: r.line, Message: fmt.Sprintf("global index %q: %s: %s%s", k.Index, duplicateText, k.Key, where),
+			})
 		}
 	}
 	if !accepted {
@@ -149,7 +155,8 @@ func (f *fileKeys) add(r *keyedRow, report func(*Problem)) {
 	}
 }
 
-// ownerOf reports whether another row has a key after the lines so far, and says where that row is if the caller may know.
+// ownerOf reports whether another row has a key after the lines so far, and says where that row is if the caller may
+// know.
 func (f *fileKeys) ownerOf(k *relation.UniqueKey, row digest) (where string, taken bool) {
 	stored := digestOf(k.Owner, string(k.OwnerRow))
 	if _, overwritten := f.lines[stored]; k.Taken && !overwritten {

@@ -118,7 +118,8 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused 
 	}
 	if (v.State == view.BalanceDone || v.State == view.BalanceWaiting) && len(gone) > 0 {
 		v.Why += fmt.Sprintf("; gone for less than purge_after (%s), and not replaced yet: %s", span(r.Limits.PurgeAfter), first(gone, maxReturned))
-	} else if len(r.Silent) > 0 && len(refused) == 0 && (v.State == view.BalanceMoving || v.State == view.BalanceStuck && !lacksQuorum) {
+	} else if len(r.Silent) > 0 && len(refused) == 0 &&
+		(v.State == view.BalanceMoving || v.State == view.BalanceStuck && !lacksQuorum) {
 		v.Why += "; these nodes get no members because they do not answer: " + first(ns.AllOf(r.Silent), maxReturned)
 	}
 	return v

@@ -161,9 +161,13 @@ func awaitingMember(c *catalog.Machine, node *catalog.Node) (groups int) {
 	return groups
 }
 
-// lateGroups returns the groups whose member on a node lags, has failed or has no leader to catch up with. It leaves out
-// those that have no majority even with that member, because they would block every deploy, including their own fix.
-func lateGroups(c *catalog.Machine, node ident.NodeID, table leaderTable, lags map[ident.GroupID]lagging, hears func(ident.NodeID) bool) map[ident.GroupID]bool {
+// lateGroups returns the groups whose member on a node lags, has failed or has no leader to catch up with. It leaves
+// out those that have no majority even with that member, because they would block every deploy, including their own
+// fix.
+func lateGroups(
+	c *catalog.Machine, node ident.NodeID, table leaderTable, lags map[ident.GroupID]lagging,
+	hears func(ident.NodeID) bool,
+) map[ident.GroupID]bool {
 	late := make(map[ident.GroupID]bool)
 	for id, voters := range lags {
 		if voters.has(node) {

@@ -47,7 +47,9 @@ func (in *Inspector) check(ctx context.Context, c *catalog.Machine, about api.Ab
 		q.answers[m.Node] = m.Alive && !slices.Contains(table.unresponsive, m.Node)
 	}
 	q.addIsolated()
-	q.result.Problems = append(q.result.Problems, in.interruptions(func(i *indexes.Interruption) bool { return slices.Contains(i.Pending, found.ID) })...)
+	q.result.Problems = append(q.result.Problems, in.interruptions(func(i *indexes.Interruption) bool {
+		return slices.Contains(i.Pending, found.ID)
+	})...)
 	if s, err := in.Directory.Status(ctx, in.Catalog.Group()); err == nil {
 		q.add(catalog.GroupName, table.failed(catalog.GroupName), late[in.Catalog.Group()], replicastatus.NodesOf(s.Core.Config.Voters), replicastatus.NodesOf(s.Core.Config.Outgoing))
 	}

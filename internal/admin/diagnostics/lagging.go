@@ -84,15 +84,18 @@ func (in *Inspector) lagging(ctx context.Context, with ident.NodeID) map[ident.G
 }
 
 // askLagging is like lagging, and also counts the nodes that do not answer in time.
-func (in *Inspector) askLagging(ctx context.Context, with ident.NodeID, timeout time.Duration) (all map[ident.GroupID]lagging, silent int) {
+func (in *Inspector) askLagging(
+	ctx context.Context, with ident.NodeID, timeout time.Duration,
+) (all map[ident.GroupID]lagging, silent int) {
 	all = in.Lagging(ctx, with)
 	request := rpc.AppendGroup(nil, rpc.OpLagging, ident.GroupID(with), nil)
-	rpc.AskAll(ctx, in.Client, in.Peers.Active(), request, timeout, func(_ ident.NodeID, led map[ident.GroupID]lagging, err error) {
-		if err != nil {
-			silent++
-			return
-		}
-		maps.Copy(all, led)
-	})
+	rpc.AskAll(ctx, in.Client, in.Peers.Active(), request, timeout,
+		func(_ ident.NodeID, led map[ident.GroupID]lagging, err error) {
+			if err != nil {
+				silent++
+				return
+			}
+			maps.Copy(all, led)
+		})
 	return all, silent
 }

@@ -53,7 +53,9 @@ func (in *Inspector) problemsOfIndex(x *view.GlobalIndex) (out []view.Problem) {
 		add("global_index_unknown", time.Time{}, "no node has the unique global index in its build, so the rows that it covers cannot be changed",
 			"deploy a build that has the index, or give up its guarantee: ", "fleetctl index drop "+which)
 	case x.State == view.IndexInterrupted:
-		out = append(out, in.interruptions(func(i *indexes.Interruption) bool { return i.Type == x.Type && i.Index == x.Name })...)
+		out = append(out, in.interruptions(func(i *indexes.Interruption) bool {
+			return i.Type == x.Type && i.Index == x.Name
+		})...)
 	case !trouble.Split.IsZero() && now.Sub(trouble.Split) > deployTime:
 		var parts []string
 		for _, part := range []struct {

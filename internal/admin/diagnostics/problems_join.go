@@ -17,8 +17,11 @@ func (in *Inspector) joinProblems() (out []view.Problem) {
 	if in.Bootstrap.JoinListOutdated() {
 		out = append(out, view.Problem{
 			Kind: "join_list_outdated", Thing: in.name(),
-			Reason: fmt.Sprintf("its join list (%s) leads to no node of this fleet, so new nodes with that list cannot join, and could create a second fleet", first(in.Join, maxJoinNamed)),
-			Remedy: "point the list's DNS names at running nodes, or put their gossip addresses into --join and restart the nodes one at a time; --join-only rules out a second fleet",
+			Reason: fmt.Sprintf("its join list (%s) leads to no node of this fleet, "+
+				"so new nodes with that list cannot join, and could create a second fleet", first(in.Join, maxJoinNamed)),
+			Remedy: "point the list's DNS names at running nodes, " +
+				"or put their gossip addresses into --join and restart the nodes one at a time; " +
+				"--join-only rules out a second fleet",
 		})
 	}
 	if self.FleetName == "" || self.FleetName == in.Bootstrap.NameOfFleet() {
@@ -31,7 +34,8 @@ func (in *Inspector) joinProblems() (out []view.Problem) {
 	if i := slices.IndexFunc(members, differs); i >= 0 {
 		out = append(out, view.Problem{
 			Kind: "fleet_name_differs", Thing: in.name(),
-			Reason: fmt.Sprintf("it calls the fleet %q, but node %s calls it %q, so new nodes may refuse to join", self.FleetName, members[i].Name, members[i].FleetName),
+			Reason: fmt.Sprintf("it calls the fleet %q, but node %s calls it %q, so new nodes may refuse to join",
+				self.FleetName, members[i].Name, members[i].FleetName),
 			Remedy: "restart the nodes that have the wrong name with the right --fleet",
 		})
 	}

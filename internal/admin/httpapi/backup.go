@@ -45,7 +45,8 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
-	q := readQuery(r, "group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects", "dry_run", "allow_duplicates")
+	q := readQuery(r, "group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects",
+		"dry_run", "allow_duplicates")
 	o := view.RestoreOptions{
 		Selection: view.Selection{Names: q.values["group"], Prefix: q.text("prefix"), Type: q.text("type")},
 		As:        q.text("as"), Partial: q.flag("partial"), KeepExisting: q.flag("keep_existing"), PauseEffects: q.flag("pause_effects"),
@@ -72,7 +73,8 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
 	}
 	who := callerOf(r).name
 	s.node.Note(view.Event{Kind: view.EventOperator + "restore", Detail: fmt.Sprintf("%d groups, by %s", done.Groups, who)})
-	s.log.Info("restored through the admin API", "by", who, "groups", done.Groups, "selected", o.Names, "prefix", o.Prefix, "type", o.Type, "as", o.As,
+	s.log.Info("restored through the admin API", "by", who, "groups", done.Groups, "selected", o.Names,
+		"prefix", o.Prefix, "type", o.Type, "as", o.As,
 		"duplicate_keys", done.DuplicateKeys, "from", r.RemoteAddr)
 	return writeJSON(w, withoutNull(done))
 }

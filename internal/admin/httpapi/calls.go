@@ -148,7 +148,8 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Server) caughtUp(w http.ResponseWriter, r *http.Request) error {
 	// Callers share the result of a check, so one that hangs up must not fail it for the others.
-	return answerHealth(w, s.node.CaughtUp(s.life), "wait before you stop another node; if this lasts, see fleetctl doctor")
+	return answerHealth(w, s.node.CaughtUp(s.life),
+		"wait before you stop another node; if this lasts, see fleetctl doctor")
 }
 
 func answerHealth(w http.ResponseWriter, err error, remedy string) error {

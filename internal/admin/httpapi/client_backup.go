@@ -20,7 +20,8 @@ func (c *Client) Backup(ctx context.Context, selected view.Selection, since io.R
 // Restore sends a backup, followed by those that it is based on.
 func (c *Client) Restore(ctx context.Context, files io.Reader, o view.RestoreOptions) (view.Restored, error) {
 	q := queryOf("prefix", o.Prefix, "type", o.Type, "as", o.As, "partial", ifSet(o.Partial),
-		"keep_existing", ifSet(o.KeepExisting), "drop_lingering", ifSet(o.DropLingering), "pause_effects", ifSet(o.PauseEffects),
+		"keep_existing", ifSet(o.KeepExisting), "drop_lingering", ifSet(o.DropLingering),
+		"pause_effects", ifSet(o.PauseEffects),
 		"dry_run", ifSet(o.DryRun), "allow_duplicates", ifSet(o.AllowDuplicates))
 	q["group"] = o.Names // also an empty name, which must not select all
 	return fetch[view.Restored](ctx, c, request{route: routeRestore, query: q, stream: files, changes: !o.DryRun})

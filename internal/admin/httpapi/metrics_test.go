@@ -38,7 +38,8 @@ func TestMetricsShowTheFleet(t *testing.T) {
 	text := metrics(t, s)
 	contains(t, text,
 		`raftfleet_up 1`, `raftfleet_ready 1`, `raftfleet_nodes{state="active"} 3`, `raftfleet_nodes{state="dead"} 0`,
-		`raftfleet_groups 2`, `raftfleet_groups_at_risk 1`, `raftfleet_groups_without_leader 1`, `raftfleet_moves_in_flight 1`, `raftfleet_catalog_has_leader 1`,
+		`raftfleet_groups 2`, `raftfleet_groups_at_risk 1`, `raftfleet_groups_without_leader 1`,
+		`raftfleet_moves_in_flight 1`, `raftfleet_catalog_has_leader 1`,
 		`raftfleet_node_members{node="b",zone="z2"} 2`, `raftfleet_node_alive{node="b",zone="z2"} 1`, `raftfleet_problems{kind="no_leader"} 1`,
 		`raftfleet_admin_requests_total{code="200",method="GET",path="/v1/status"} 1`)
 	if strings.Contains(text, "raftfleet_group_") {

@@ -107,11 +107,18 @@ var descriptions = []description{
 	{routeCalls, nil, "the calls of the Go package fleet/client, as a binary stream in both directions", bytesType, bytesType},
 	{routeFollow, []string{"ask"}, "the answers to questions, and new ones when they change, as server-sent events", nil, nil},
 	{routeBackup, []string{"group", "prefix", "type"}, "a backup of groups. The body can be an earlier backup: what has not changed since is left out", bytesType, bytesType},
-	{routeRestore, []string{"group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects", "dry_run", "allow_duplicates"}, "add the groups of the backup in the body. It is followed by those that it is based on", bytesType, reflect.TypeFor[view.Restored]()},
+	{routeRestore, []string{
+		"group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects", "dry_run",
+		"allow_duplicates",
+	}, "add the groups of the backup in the body. It is followed by those that it is based on", bytesType,
+		reflect.TypeFor[view.Restored]()},
 	{"GET /v1/events", []string{"after", "wait"}, "what happened, as this node saw it", nil, reflect.TypeFor[[]view.Event]()},
 	{routeOpenAPI, []string{"type"}, "this description, or only the operations of a type", nil, nil},
 	{"GET /livez", nil, "whether the process is healthy; needs no token", nil, reflect.TypeFor[health]()},
-	{"GET /caughtupz", nil, "whether the node is healthy and has caught up since its start; needs no token", nil, reflect.TypeFor[health]()},
+	{
+		"GET /caughtupz", nil, "whether the node is healthy and has caught up since its start; needs no token", nil,
+		reflect.TypeFor[health](),
+	},
 	{"GET /readyz", nil, "whether the node should get work; needs no token", nil, reflect.TypeFor[health]()},
 	{"GET /metrics", nil, "metrics for Prometheus, as text", nil, nil},
 }

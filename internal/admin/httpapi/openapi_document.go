@@ -202,7 +202,9 @@ func parametersFor(route description) []object {
 			schema = object{"type": "array", "items": text}
 		case name == "limit", name == "after" && route.route == "GET /v1/events":
 			schema = object{"type": "integer", "minimum": 0}
-		case slices.Contains([]string{"used", "load", "reverse", "keep", "force", "wait", "local", "partial", "keep_existing", "drop_lingering", "pause_effects", "dry_run", "allow_duplicates", "key_prefix", "json_names"}, name):
+		case slices.Contains([]string{"used",
+			"load", "reverse", "keep", "force", "wait", "local", "partial", "keep_existing", "drop_lingering", "pause_effects",
+			"dry_run", "allow_duplicates", "key_prefix", "json_names"}, name):
 			schema = object{"type": "boolean"}
 		}
 		add("query", name, name == "ask", parameters[name], schema)

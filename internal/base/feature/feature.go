@@ -108,23 +108,33 @@ const (
 
 // The features of release 6.
 const (
-	DerivedHistory       Feature = Release6 // replicas derive the history of a large change from their own rows and timers
-	RewindBarrier        Feature = Release6 // the catalog creates no object that a freezing rewind selects
-	RecordedCreation     Feature = Release6 // a history that began with its object says that the object did not exist before
-	DirectTransactions   Feature = Release6 // a transaction does not lock its coordinator. Release 5 did that for two groups, with requests that are declined now
-	KeySlots             Feature = Release6 // the key of a client's transaction replaces that of an earlier one, whose call is over
-	TransactionFunctions Feature = Release6 // the steps of a transaction can require the answers that a function has seen, and objects can be held for it
-	Homes                Feature = Release6 // the catalog records the zone of a group's callers, and nodes report where calls come from
-	GlobalIndexes        Feature = Release6 // objects keep indexes across objects, and the catalog records them
-	LeaseChanges         Feature = Release6 // the lease of a group can change, because followers decline a promise that they cannot keep
-	CanceledWatches      Feature = Release6 // a poll of a watch has a ticket, so that its query stops when the watcher leaves
-	TentativeCommands    Feature = Release6 // a key does not keep the answer to an attempt of a waiting command that was in vain
-	EditContinuity       Feature = Release6 // the result of an edit tells whether earlier batches of its import are still there
+	DerivedHistory Feature = Release6 // replicas derive the history of a large change from their own rows and timers
+	RewindBarrier  Feature = Release6 // the catalog creates no object that a freezing rewind selects
+	// A history that began with its object says that the object did not exist before.
+	RecordedCreation Feature = Release6
+	// A transaction does not lock its coordinator. Release 5 did that for two groups, with requests that are declined now.
+	DirectTransactions Feature = Release6
+	// The key of a client's transaction replaces that of an earlier one, whose call is over.
+	KeySlots Feature = Release6
+	// The steps of a transaction can require the answers that a function has seen, and objects can be held for it.
+	TransactionFunctions Feature = Release6
+	// The catalog records the zone of a group's callers, and nodes report where calls come from.
+	Homes         Feature = Release6
+	GlobalIndexes Feature = Release6 // objects keep indexes across objects, and the catalog records them
+	// The lease of a group can change, because followers decline a promise that they cannot keep.
+	LeaseChanges Feature = Release6
+	// A poll of a watch has a ticket, so that its query stops when the watcher leaves.
+	CanceledWatches Feature = Release6
+	// A key does not keep the answer to an attempt of a waiting command that was in vain.
+	TentativeCommands Feature = Release6
+	// The result of an edit tells whether earlier batches of its import are still there.
+	EditContinuity Feature = Release6
 )
 
 // The features that are not released yet.
 const (
 	ReusedNames Feature = 7 // ended groups do not count toward MaxGroups when one of their names is used again
 	Departures  Feature = 7 // a restart ends the departure of a node that an operator has drained
-	TrackedKeys Feature = 7 // transactions track unique keys across their objects, probes pass locks, and a hold stops the time
+	// Transactions track unique keys across their objects, probes pass locks, and a hold stops the time.
+	TrackedKeys Feature = 7
 )

@@ -15,8 +15,9 @@ const module = "github.com/raftfleet/raftfleet"
 const declared = "v1.7.0-dev"
 
 // Version returns the version of this module in the running program. That is v1.N.0 for release N. A build between releases
-// has the number of the next one followed by -dev, and also its commit if that is known: v1.7.0-dev+0123456789ab. Uncommitted
-// changes add "dirty". If a program replaces the module, it may have any code, so a release then adds "replaced".
+// has the number of the next one followed by -dev, and also its commit if that is known: v1.7.0-dev+0123456789ab.
+// Uncommitted changes add "dirty". If a program replaces the module, it may have any code, so a release then adds
+// "replaced".
 var Version = sync.OnceValue(func() string {
 	info, _ := debug.ReadBuildInfo()
 	return of(declared, info)

@@ -48,7 +48,8 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 		}
 		b.Peers.Follow(nodes)
 		b.storeAgreedName(nodes)
-		// After a restart, the copy of the catalog goes through its past again, and lists nodes that have long been forgotten.
+		// After a restart, the copy of the catalog goes through its past again, and lists nodes that have long been
+		// forgotten.
 		replays := restarted && !b.Entered() && b.Peers.JustStarted()
 		if replays {
 			nodes = nil
@@ -85,9 +86,9 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 	}
 }
 
-// addresses returns the current or last known gossip addresses of the other nodes. While this node's copy of the catalog
-// may be out of date, it also returns those known before. Gossip sorts nodes by their random
-// ids, so the first addresses are a random sample.
+// addresses returns the current or last known gossip addresses of the other nodes. While this node's copy of the
+// catalog may be out of date, it also returns those known before. Gossip sorts nodes by their random ids, so the first
+// addresses are a random sample.
 func (b *Bootstrap) addresses(nodes []catalog.Node, members roster, before []string, replays bool) []string {
 	own := b.Peers.Gossip.Self().Fleet
 	if own == 0 {

@@ -1,9 +1,9 @@
 // Package bootstrap brings a node into a fleet and keeps it there.
 //
-// A fresh node looks for the fleet at its join addresses (find.go). If there is none, the listed nodes choose one that creates it
-// (create.go, vote.go). Activate registers this process as the node (identity.go), gives it a copy of the catalog, and
-// has the catalog list it as active. While the node runs, it reports changes of its addresses (addresses.go), and
-// enters the fleet again if the fleet declared it dead (given_up.go).
+// A fresh node looks for the fleet at its join addresses (find.go). If there is none, the listed nodes choose one that
+// creates it (create.go, vote.go). Activate registers this process as the node (identity.go), gives it a copy of the
+// catalog, and has the catalog list it as active. While the node runs, it reports changes of its addresses
+// (addresses.go), and enters the fleet again if the fleet declared it dead (given_up.go).
 package bootstrap
 
 import (

@@ -32,8 +32,8 @@ const (
 	// tries its address about once a second. So a node that lost its data hears from its fleet in this time.
 	listenFirst      = 5 * time.Second
 	listenFirstLocal = 2 * time.Second // with Config.Local
-	// listenForDNS is added if the join list has host names. They may just have been moved from the nodes of a fleet, which notices that
-	// only when its cached answers expire. Go itself caches the hosts file this long.
+	// listenForDNS is added if the join list has host names. They may just have been moved from the nodes of a fleet,
+	// which notices that only when its cached answers expire. Go itself caches the hosts file this long.
 	listenForDNS = 5 * time.Second
 	// voteTimeout limits one round of votes.
 	voteTimeout = 2 * time.Second
@@ -52,7 +52,8 @@ func (b *Bootstrap) findFleet(ctx context.Context) error {
 	}
 	if len(begun) == 8 {
 		if b.Peers.Gossip.Self().JoinOnly {
-			return fmt.Errorf("fleet: node %s had begun to create a fleet: start it without JoinOnly (--join-only) to finish, or with an empty data directory", b.Name)
+			return fmt.Errorf("fleet: node %s had begun to create a fleet: "+
+				"start it without JoinOnly (--join-only) to finish, or with an empty data directory", b.Name)
 		}
 		return b.create(ident.FleetID(binary.LittleEndian.Uint64(begun)))
 	}
@@ -318,7 +319,8 @@ func (b *Bootstrap) ServeVote(r VoteRequest) (voteReply, error) {
 		return voteReply{}, fmt.Errorf("node %s is of fleet %s already: %w", b.Name, fleet, catalog.ErrRefused)
 	}
 	if r.List != electorate(b.Peers.Gossip.Self()) {
-		return voteReply{}, fmt.Errorf("node %s was given another list of join addresses or another fleet name: give all the same: %w", b.Name, catalog.ErrRefused)
+		return voteReply{}, fmt.Errorf("node %s was given another list of join addresses or another fleet name: "+
+			"give all the same: %w", b.Name, catalog.ErrRefused)
 	}
 	if r.Step == stepChosen {
 		if r.Value.Creator == b.ID {

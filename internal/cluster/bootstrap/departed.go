@@ -10,12 +10,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-// Gossip keeps trying the address of every node that it has lost, and a fresh node there may join the fleet. Once the fleet has
-// forgotten a node, its address may go to anybody, so every node must stop trying it. A forgotten node that returns finds the
-// fleet by itself.
+// Gossip keeps trying the address of every node that it has lost, and a fresh node there may join the fleet. Once the
+// fleet has forgotten a node, its address may go to anybody, so every node must stop trying it. A forgotten node that
+// returns finds the fleet by itself.
 
-// roster tracks the nodes that this process has seen in the catalog: true while a node belongs to the fleet, and false from when it
-// is forgotten until gossip has dropped it too.
+// roster tracks the nodes that this process has seen in the catalog: true while a node belongs to the fleet, and false
+// from when it is forgotten until gossip has dropped it too.
 type roster map[ident.NodeID]bool
 
 func (r roster) update(nodes []catalog.Node, g peers.Gossip) {
@@ -42,8 +42,8 @@ func (b *Bootstrap) hearsCatalog() bool {
 	return info.Leader != 0
 }
 
-// forgetDeparted makes gossip forget the lost nodes that do not belong to the fleet. It reports whether it must be called again
-// later, even if nothing changes.
+// forgetDeparted makes gossip forget the lost nodes that do not belong to the fleet. It reports whether it must be
+// called again later, even if nothing changes.
 func (b *Bootstrap) forgetDeparted(ctx context.Context, r roster) (again bool) {
 	if b.Peers.Gossip.Self().Fleet == 0 {
 		return false
@@ -63,8 +63,8 @@ func (b *Bootstrap) forgetDeparted(ctx context.Context, r roster) (again bool) {
 	return again
 }
 
-// othersGaveUp asks an active node whether the fleet has declared a node dead, or does not list it. Without an answer it returns
-// false, because a node that is cut off needs all the addresses that it has.
+// othersGaveUp asks an active node whether the fleet has declared a node dead, or does not list it. Without an answer
+// it returns false, because a node that is cut off needs all the addresses that it has.
 func (b *Bootstrap) othersGaveUp(ctx context.Context, id ident.NodeID) bool {
 	others := b.Peers.Active()
 	if len(others) == 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
-// nameKey is the key of the fleet's name. A node that was in the fleet before it had a name stores the name only when all nodes
-// agree on it. Until then, a restart is enough to correct a typo.
+// nameKey is the key of the fleet's name. A node that was in the fleet before it had a name stores the name only when
+// all nodes agree on it. Until then, a restart is enough to correct a typo.
 const nameKey = "fleet-name"
 
 // nameOf returns the name that most named nodes of a fleet were given. It is empty if there is none, or a tie.
@@ -42,7 +42,8 @@ func (b *Bootstrap) NameOfFleet() string {
 	return nameOf(b.Peers.Gossip.Members(), fleet)
 }
 
-// OpenName fails if the data directory belongs to a fleet with another name than FleetName. Without a FleetName, it removes the stored name.
+// OpenName fails if the data directory belongs to a fleet with another name than FleetName. Without a FleetName, it
+// removes the stored name.
 func (b *Bootstrap) OpenName() error {
 	stored, err := b.Store.Get(nameKey)
 	switch {
@@ -54,13 +55,15 @@ func (b *Bootstrap) OpenName() error {
 		b.nameStored.Store(true)
 		return nil
 	case b.FleetName == "":
-		b.Log.Warn("this node was started without its fleet's name (--fleet), and no longer checks it", "name", string(stored))
+		b.Log.Warn("this node was started without its fleet's name (--fleet), and no longer checks it",
+			"name", string(stored))
 		if err := b.Store.Put(nameKey, []byte{}); err != nil {
 			b.Log.Warn("the fleet's name could not be removed from the data directory", "error", err)
 		}
 		return nil
 	}
-	return fmt.Errorf("fleet: Config.FleetName is %q, but the data directory %s belongs to the fleet %q: correct the name or the directory; "+
+	return fmt.Errorf("fleet: Config.FleetName is %q, but the data directory %s belongs to the fleet %q: "+
+		"correct the name or the directory; "+
 		"to rename the fleet, first start each node once without a name", b.FleetName, b.Folder, stored)
 }
 
@@ -90,8 +93,8 @@ func (b *Bootstrap) storeName() {
 	b.nameStored.Store(true)
 }
 
-// electorate identifies the fresh nodes that vote with each other: those with the same join list and fleet name. Without a name it is
-// the ListID, which is what release 6 sends.
+// electorate identifies the fresh nodes that vote with each other: those with the same join list and fleet name.
+// Without a name it is the ListID, which is what release 6 sends.
 func electorate(m gossip.Meta) uint64 {
 	if m.FleetName == "" {
 		return m.List

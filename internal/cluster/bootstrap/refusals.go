@@ -38,9 +38,12 @@ func (b *Bootstrap) ShareRefusals(ctx context.Context) {
 	}
 }
 
-// refusalOperations has, for each release, a request that the following release does not know. A node works beside the previous
-// release, but refuses whatever such a request names. With a single request, one node that is upgraded too early would split a fleet.
-var refusalOperations = map[int]rpc.Operation{feature.Release4: rpc.OpRefuseRelease4, feature.Release5: rpc.OpRefuseRelease5}
+// refusalOperations has, for each release, a request that the following release does not know. A node works beside the
+// previous release, but refuses whatever such a request names. With a single request, one node that is upgraded too
+// early would split a fleet.
+var refusalOperations = map[int]rpc.Operation{
+	feature.Release4: rpc.OpRefuseRelease4, feature.Release5: rpc.OpRefuseRelease5,
+}
 
 // refusalRequests returns the encoded requests for a list of refusals.
 func refusalRequests(refused []*peers.TooOld) (requests []string) {

@@ -12,11 +12,11 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-// FirstPresent returns "" if there was one moment during the call at which none of some names had a living group. Otherwise it
-// returns one of the names. The node must have a copy of the catalog.
+// FirstPresent returns "" if there was one moment during the call at which none of some names had a living group.
+// Otherwise it returns one of the names. The node must have a copy of the catalog.
 //
-// A group is created or woken only after the catalog has recorded that. So it is enough to find each name absent, and then to see
-// that the catalog has no later group or life for any of them, at one index.
+// A group is created or woken only after the catalog has recorded that. So it is enough to find each name absent, and
+// then to see that the catalog has no later group or life for any of them, at one index.
 func (ctl *Groups) FirstPresent(ctx context.Context, names []string) (present string, err error) {
 	if len(names) == 0 {
 		return "", nil

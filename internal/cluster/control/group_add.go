@@ -152,7 +152,9 @@ func (ctl *Groups) restoreGroup(ctx context.Context, r AddRequest) error {
 	if r.AllowDuplicates {
 		r.Keys = AllowDuplicates
 	}
-	err = ctl.states.ReadState(ctx, archive, func(_ StateHead, state io.Reader) error { return ctl.AddWithState(ctx, r, state) })
+	err = ctl.states.ReadState(ctx, archive, func(_ StateHead, state io.Reader) error {
+		return ctl.AddWithState(ctx, r, state)
+	})
 	if err == nil {
 		ctl.awaitIndexed(ctx, r.Name)
 	}
@@ -208,7 +210,8 @@ type placer struct {
 
 func (ctl *Groups) newPlacer(c *catalog.Machine) *placer {
 	return &placer{
-		nodes: planner.Nodes(c, ctl.limits, ctl.Clock.Now()), hears: ctl.Peers.Hears, slow: ctl.Health.SlowOrStopping, census: planner.Census(c), policy: planner.Policy(c, ctl.limits), names: catalog.NamesOf(c.Nodes()),
+		nodes: planner.Nodes(c, ctl.limits, ctl.Clock.Now()), hears: ctl.Peers.Hears, slow: ctl.Health.SlowOrStopping,
+		census: planner.Census(c), policy: planner.Policy(c, ctl.limits), names: catalog.NamesOf(c.Nodes()),
 		avoids: ctl.Health.Links().Avoids,
 	}
 }

@@ -218,8 +218,9 @@ func (ctl *Groups) beginGroups(ctx context.Context, r *BeginRequest) (reply Begi
 	}
 }
 
-// announceCommit makes the catalog's leader tell all nodes at once what is committed, and catches up. Otherwise some nodes would start
-// the members of new groups only after the next heartbeat. A read on the leader's own node is not enough, since it asks only a majority.
+// announceCommit makes the catalog's leader tell all nodes at once what is committed, and catches up. Otherwise some
+// nodes would start the members of new groups only after the next heartbeat. A read on the leader's own node is not
+// enough, since it asks only a majority.
 func (ctl *Groups) announceCommit(ctx context.Context) {
 	tellAll := func() { ctl.Calls.GrantToFollower(ctl.Catalog.Group(), func(engine.ReadGrant, error) {}) }
 	tellAll() // on any other node, the catch-up does this

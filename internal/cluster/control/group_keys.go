@@ -20,7 +20,8 @@ type Indexes interface {
 	Prepare(ctx context.Context, types []string) error
 	// Rehearse returns nil if none of the types has a unique index.
 	Rehearse(types []string) Rehearsal
-	// RetireLagging is for a full restore that has been recorded. Indexes that are not unique stop serving, and are built again when it is complete.
+	// RetireLagging is for a full restore that has been recorded. Indexes that are not unique stop serving, and are built
+	// again when it is complete.
 	RetireLagging(ctx context.Context, types []string) error
 	// AwaitBuilt waits until the indexes of some types are built. It gives up after stall without progress.
 	AwaitBuilt(ctx context.Context, types []string, stall time.Duration) error
@@ -50,8 +51,8 @@ const (
 	AllowDuplicates
 )
 
-// RefusalOfDuplicate adds the remedy to an error that names duplicate keys. own says that the restored rows conflict with each other, so that no
-// change in the fleet can help.
+// RefusalOfDuplicate adds the remedy to an error that names duplicate keys. own says that the restored rows conflict
+// with each other, so that no change in the fleet can help.
 func RefusalOfDuplicate(err error, own bool) error {
 	remedy := "restore with --allow-duplicates (AllowDuplicates), and then change or delete the extra rows"
 	if !own {
@@ -60,8 +61,8 @@ func RefusalOfDuplicate(err error, own bool) error {
 	return fmt.Errorf("%w: %s: %w", err, remedy, catalog.ErrRefused)
 }
 
-// These limit how long an operation waits for global indexes that make no progress. The limit for one group is short, because the nodes that a
-// recovery has lost may have had the shards too.
+// These limit how long an operation waits for global indexes that make no progress. The limit for one group is short,
+// because the nodes that a recovery has lost may have had the shards too.
 const restoreIndexStall, groupIndexStall = 30 * time.Second, 2 * time.Second
 
 // withHalfTheTime limits a wait that follows a success, so that the caller still hears of that success.
@@ -72,7 +73,8 @@ func (ctl *Deps) withHalfTheTime(ctx context.Context) (context.Context, context.
 	return ctx, func() {}
 }
 
-// awaitIndexed waits until the global indexes have the rows of a group that has come back. If it gives up, they catch up in the background.
+// awaitIndexed waits until the global indexes have the rows of a group that has come back. If it gives up, they catch
+// up in the background.
 func (ctl *Groups) awaitIndexed(ctx context.Context, name string) {
 	c := ctl.Catalog.Load()
 	if c == nil {
@@ -87,7 +89,8 @@ func (ctl *Groups) awaitIndexed(ctx context.Context, name string) {
 	}
 }
 
-// awaitIndexed waits likewise for the groups of restores that have just been completed. It returns view.Restored.Unindexed.
+// awaitIndexed waits likewise for the groups of restores that have just been completed. It returns
+// view.Restored.Unindexed.
 func (ctl *Restores) awaitIndexed(ctx context.Context, held catalog.Restores) string {
 	c, records := ctl.Catalog.Load(), ctl.Catalog.Indexes()
 	if c == nil || records == nil || len(records.All) == 0 {
@@ -100,7 +103,9 @@ func (ctl *Restores) awaitIndexed(ctx context.Context, held catalog.Restores) st
 		err = ctl.groups.Indexes.AwaitBuilt(ctx, slices.Sorted(maps.Keys(ctl.groups.types)), restoreIndexStall)
 	}
 	if err == nil {
-		restored := c.AllGroupsIf(func(g *catalog.Group) bool { return g.Loaded && g.Phase == catalog.Serving && held.Close(g) })
+		restored := c.AllGroupsIf(func(g *catalog.Group) bool {
+			return g.Loaded && g.Phase == catalog.Serving && held.Close(g)
+		})
 		err = ctl.groups.Indexes.AwaitRows(ctx, restored, restoreIndexStall)
 	}
 	if err == nil {

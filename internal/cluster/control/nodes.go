@@ -52,7 +52,8 @@ func (ctl *Nodes) setNodeState(ctx context.Context, c *catalog.Machine, r *State
 			return err
 		}
 	case reached(node) && node.Departure() < r.Departure:
-		_, err := ctl.Router.Propose(ctx, &catalog.SetNodeState{ID: node.ID, To: node.State, Reason: reason, IfState: []placement.State{node.State}})
+		_, err := ctl.Router.Propose(ctx,
+			&catalog.SetNodeState{ID: node.ID, To: node.State, Reason: reason, IfState: []placement.State{node.State}})
 		if errors.Is(err, catalog.ErrStateMoved) {
 			return nil // the drain has ended meanwhile
 		}

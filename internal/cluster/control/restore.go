@@ -40,7 +40,8 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 		return none, fmt.Errorf("the name %q stands for the fleet's own state: choose another: %w", o.As, group.ErrInvalidArgument)
 	}
 	if o.DropLingering && (o.KeepExisting || o.As != "") {
-		return none, fmt.Errorf("a restore that drops lingering groups can neither keep existing groups nor give a new name: %w", group.ErrInvalidArgument)
+		return none, fmt.Errorf("a restore that drops lingering groups can neither keep existing groups nor give a "+
+			"new name: %w", group.ErrInvalidArgument)
 	}
 	chain, err := backup.NewChain(from)
 	if err != nil {
@@ -72,7 +73,9 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	restore := func(add backup.Target) (view.Restored, error) {
 		return backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, add)
 	}
-	types := slices.DeleteFunc(slices.Sorted(maps.Keys(head.Groups)), func(t string) bool { return o.Type != "" && t != o.Type })
+	types := slices.DeleteFunc(slices.Sorted(maps.Keys(head.Groups)), func(t string) bool {
+		return o.Type != "" && t != o.Type
+	})
 	if err := ctl.groups.Indexes.Prepare(ctx, types); err != nil {
 		return none, fmt.Errorf("nothing was restored: %w", err)
 	}
@@ -128,7 +131,9 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 }
 
 // firstState returns the state with which a group of a backup begins.
-func (ctl *Restores) firstState(head *backup.Head, g *backup.Group, state io.Reader, o view.RestoreOptions) (io.Reader, error) {
+func (ctl *Restores) firstState(
+	head *backup.Head, g *backup.Group, state io.Reader, o view.RestoreOptions,
+) (io.Reader, error) {
 	name := cmp.Or(o.As, g.Name)
 	if (head.Partial || !o.All()) && o.As == "" { // a copy loses all its locks
 		return rsm.AbortUndecided(state, name)

@@ -72,7 +72,9 @@ func (k *restoreCheck) duplicates(ctx context.Context) (found view.Restored, err
 }
 
 // dryRun reads all selected states, and returns what a restore would do after the removal of the selected groups.
-func (k *restoreCheck) dryRun(ctx context.Context, read func(backup.Target) (view.Restored, error)) (view.Restored, error) {
+func (k *restoreCheck) dryRun(
+	ctx context.Context, read func(backup.Target) (view.Restored, error),
+) (view.Restored, error) {
 	o := k.options
 	k.removed = make(map[string]bool)
 	for g := range k.fleet.EachGroup() {
@@ -80,7 +82,8 @@ func (k *restoreCheck) dryRun(ctx context.Context, read func(backup.Target) (vie
 		if o.As != "" {
 			selected = g.Name == o.As
 		}
-		if selected && !o.KeepExisting && g.Phase != catalog.Archived && g.Type != globalindex.ShardType && !g.Unused() && (!g.Lingers() || o.DropLingering) {
+		if selected && !o.KeepExisting && g.Phase != catalog.Archived && g.Type != globalindex.ShardType && !g.Unused() &&
+			(!g.Lingers() || o.DropLingering) {
 			k.removed[g.Name] = true
 		}
 	}
@@ -91,7 +94,8 @@ func (k *restoreCheck) dryRun(ctx context.Context, read func(backup.Target) (vie
 	}
 	done, err := read(func(ctx context.Context, g *backup.Group, state io.Reader) error {
 		if k.groups.types[g.Type] == nil {
-			return fmt.Errorf("it is of type %q: restore it on nodes whose program has this type: %w", g.Type, group.ErrUnknownType)
+			return fmt.Errorf("it is of type %q: restore it on nodes whose program has this type: %w",
+				g.Type, group.ErrUnknownType)
 		}
 		if err := k.look(ctx, g, state); err != nil {
 			return err

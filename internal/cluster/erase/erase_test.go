@@ -57,7 +57,9 @@ func TestHazard290_ANodeIsNotDoneWhileItExpectsSeeds(t *testing.T) {
 func TestAnEraseListsTheMembersOfARecoveredCatalog(t *testing.T) {
 	const g = 4
 	host := newHost(t)
-	r := run{Eraser: &Eraser{Maintenance: &host.Maintenance, Directory: &host.Directory, Exec: scheduler.NewScope(scheduler.System)}, below: g + 1}
+	r := run{Eraser: &Eraser{
+		Maintenance: &host.Maintenance, Directory: &host.Directory, Exec: scheduler.NewScope(scheduler.System),
+	}, below: g + 1}
 	var want []member
 	for _, id := range []ident.MemberID{1 << 36, 1<<36 + 3, 2<<36 + 3} { // each replaces the one before
 		spec := engine.Spec{Group: g, Member: id, Name: "g", Type: blank.TypeName(), Config: rsm.EncodeConfig(group.Config{})}

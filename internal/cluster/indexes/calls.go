@@ -182,7 +182,9 @@ func (s *Service) probe(ctx context.Context, x *globalindex.Index, entries []glo
 	return s.probeWith(ctx, x, entries, probeOf(x, entries, withRows))
 }
 
-func (s *Service) probeWith(ctx context.Context, x *globalindex.Index, entries []globalindex.Entry, q globalindex.Inquiry) ([]finding, error) {
+func (s *Service) probeWith(
+	ctx context.Context, x *globalindex.Index, entries []globalindex.Entry, q globalindex.Inquiry,
+) ([]finding, error) {
 	object := entries[0].Place.Object
 	for round := 0; ; round++ {
 		answer, err := s.inquire(ctx, x.Type, object, q)
@@ -232,7 +234,8 @@ func readFindings(entries []globalindex.Entry, answer []byte, err error) ([]find
 	for i, f := range a.Found {
 		found[i] = finding{rows: f.Rows, holder: a.Holder, locks: f.Held}
 		copy(found[i].changer[:], f.Changer)
-		claims := len(f.Rows) == 0 && !f.Unsettled && a.Stamp.Group == entries[i].Stamp.Group && a.Stamp.Before(entries[i].Stamp)
+		claims := len(f.Rows) == 0 && !f.Unsettled && a.Stamp.Group == entries[i].Stamp.Group &&
+			a.Stamp.Before(entries[i].Stamp)
 		found[i].open = claims || f.Leaving
 		if len(f.Rows) > 0 || f.Unsettled || a.Stamp.Before(entries[i].Stamp) {
 			continue

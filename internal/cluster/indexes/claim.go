@@ -66,7 +66,8 @@ func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globali
 		}
 		for i := range rounds {
 			r := &rounds[i]
-			if s.Claims.add(r); r.index != nil && !c.Trial && (v.Again || c.Doubtful) {
+			s.Claims.add(r)
+			if r.index != nil && !c.Trial && (v.Again || c.Doubtful) {
 				s.checkLater(r.index, r.entries())
 			}
 		}
@@ -74,8 +75,9 @@ func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globali
 	}
 }
 
-// outranks reports whether an evaluation may keep its claims while it waits for rivals. It waits only for the evaluations of later
-// names, so there is no cycle, and the first name wins. One that has got none of several keys would only delay the winner.
+// outranks reports whether an evaluation may keep its claims while it waits for rivals. It waits only for the
+// evaluations of later names, so there is no cycle, and the first name wins. One that has got none of several keys
+// would only delay the winner.
 func outranks(c *globalindex.Claims, granted int, rivals []rival) bool {
 	yields := func(r rival) bool { return r.isLocked() || r.entry.Place.Object <= c.Object }
 	return (granted > 0 || len(c.Keys) <= 1) && !slices.ContainsFunc(rivals, yields)
@@ -109,8 +111,8 @@ type round struct {
 	of     *globalindex.Claims
 	claims []globalindex.Claim
 	first  bool
-	// defers says that the round does not replace abandoned entries yet. The claimant may have to step aside for another key, and
-	// would then only have taken these from the winner. The next round gets their proofs.
+	// defers says that the round does not replace abandoned entries yet. The claimant may have to step aside for another
+	// key, and would then only have taken these from the winner. The next round gets their proofs.
 	defers           bool
 	proofs, deferred map[string][]globalindex.Entry // by key
 
@@ -121,14 +123,16 @@ type round struct {
 	again   bool               // the commands must run again, because the index is recorded now
 }
 
-// A judgment says what the entry of another object means for a claim. Without a verdict it has a proof, unless the round is a trial.
+// A judgment says what the entry of another object means for a claim. Without a verdict it has a proof, unless the
+// round is a trial.
 type judgment struct {
 	rival
 	verdict error
 	proof   *globalindex.Entry
 }
 
-// note records a judgment that keeps a key from being granted. That a key is taken counts most, and that it is contended least.
+// note records a judgment that keeps a key from being granted. That a key is taken counts most, and that it is
+// contended least.
 func (r *round) note(j judgment) {
 	if r.refused == nil {
 		r.refused, r.owners = make(map[string]error), make(map[string]string)
@@ -148,8 +152,8 @@ func (r *round) note(j judgment) {
 	}
 }
 
-// dropNeedlessRivals forgets the rivals for keys that have another verdict. If some key is taken, the commands run again anyway and
-// may then fail, so open claims can wait until it is clear that they matter.
+// dropNeedlessRivals forgets the rivals for keys that have another verdict. If some key is taken, the commands run
+// again anyway and may then fail, so open claims can wait until it is clear that they matter.
 func (r *round) dropNeedlessRivals(foundTaken bool) {
 	r.rivals = slices.DeleteFunc(r.rivals, func(o rival) bool {
 		return r.refused[string(o.entry.Place.Key)] != globalindex.ErrContended || foundTaken && !o.isLocked()
@@ -293,7 +297,8 @@ func (r *round) claimAt(ctx context.Context, t target, p parcel[globalindex.Entr
 		}
 		others, err := r.rivalsOf(ctx, t, p.shard, changes)
 		switch {
-		case errors.Is(err, errMoved) && t.layout.Stage == globalindex.Retired: // else the record was too old to name the layout that decides
+		case errors.Is(err, errMoved) && t.layout.Stage == globalindex.Retired:
+			// Else the record was too old to name the layout that decides.
 			return refused
 		case err != nil:
 			return append(refused, r.failAll(entries, err)...)
@@ -312,13 +317,18 @@ func (r *round) claimAt(ctx context.Context, t target, p parcel[globalindex.Entr
 		for _, j := range refused {
 			delete(retried, string(j.entry.Place.Key))
 		}
-		entries = slices.DeleteFunc(slices.Clone(entries), func(e globalindex.Entry) bool { return !retried[string(e.Place.Key)] })
+		entries = slices.DeleteFunc(slices.Clone(entries), func(e globalindex.Entry) bool {
+			return !retried[string(e.Place.Key)]
+		})
 	}
 	return refused
 }
 
-// rivalsOf changes a shard, and returns the entries of other objects that are in the way of the claims. A trial only looks.
-func (r *round) rivalsOf(ctx context.Context, t target, n int, c shard.Changes) (rivals []globalindex.Entry, err error) {
+// rivalsOf changes a shard, and returns the entries of other objects that are in the way of the claims. A trial only
+// looks.
+func (r *round) rivalsOf(
+	ctx context.Context, t target, n int, c shard.Changes,
+) (rivals []globalindex.Entry, err error) {
 	name := t.shardName(n)
 	if r.outages.has(name) {
 		return nil, errOutage

@@ -10,8 +10,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
-// A transaction cannot lock an absent object, a free key, or the owner of a key that it may not even know. It confirms these facts
-// instead, after it has locked all else, and takes effect at a moment at which all of them are true.
+// A transaction cannot lock an absent object, a free key, or the owner of a key that it may not even know. It confirms
+// these facts instead, after it has locked all else, and takes effect at a moment at which all of them are true.
 
 // owners serves the verb globalindex.Owners.
 func (s *Service) owners(ctx context.Context, r *globalindex.Read) (*globalindex.Survey, error) {
@@ -40,7 +40,8 @@ func (s *Service) owners(ctx context.Context, r *globalindex.Read) (*globalindex
 
 // awaitTrackedKeys fails during an upgrade from release 6. It waits while a new fleet has not agreed on its version.
 func (s *Service) awaitTrackedKeys(ctx context.Context) error {
-	return s.Router.AwaitFeature(ctx, feature.TrackedKeys, fmt.Errorf("%w: some nodes still run release 6", group.ErrInvalidArgument))
+	return s.Router.AwaitFeature(ctx, feature.TrackedKeys,
+		fmt.Errorf("%w: some nodes still run release 6", group.ErrInvalidArgument))
 }
 
 // confirmFacts serves the verb globalindex.Confirm.
@@ -65,8 +66,8 @@ func (s *Service) confirmFacts(ctx context.Context, r *globalindex.Read) (*globa
 	}
 }
 
-// confirmRelied checks that the keys on which an evaluation relies are still taken or free, and corrects the verdicts on those that are
-// not. It returns the rivals that are about to change one.
+// confirmRelied checks that the keys on which an evaluation relies are still taken or free, and corrects the verdicts
+// on those that are not. It returns the rivals that are about to change one.
 func (s *Service) confirmRelied(ctx context.Context, c *globalindex.Claims, verdicts *globalindex.Verdicts) []rival {
 	ctx, cancel := s.Exec.WithTimeout(ctx, claimTime)
 	defer cancel()
@@ -108,9 +109,9 @@ const surveyPasses = 3
 
 // confirm returns the globalindex.Survey.Changed of the facts, or else the rivals that keep it from knowing.
 //
-// No object gets a key without changing its entry in the shard. So if the entries stay as they are, a key that was free at the first
-// probe stays free, and one that an object has at both probes was there in between. The absent objects are confirmed at one moment
-// between the probes.
+// No object gets a key without changing its entry in the shard. So if the entries stay as they are, a key that was free
+// at the first probe stays free, and one that an object has at both probes was there in between. The absent objects are
+// confirmed at one moment between the probes.
 func (v *survey) confirm(ctx context.Context) (changed string, rivals []rival, err error) {
 	v.recorded = true
 	for range surveyPasses {
@@ -159,7 +160,10 @@ func (v *survey) isTrue(k *surveyedKey) bool {
 	return v.facts.Alike(k.names(v.prefix), k.Owners)
 }
 
-// isCertain reports whether one probe is enough for a key: it is taken, and is either the only fact or locked by the transaction.
+// isCertain reports whether one probe is enough for a key: it is taken, and is either the only fact or locked by the
+// transaction.
 func (v *survey) isCertain(k *surveyedKey) bool {
-	return len(k.owners) > 0 && (v.facts.Count() == 1 || !slices.ContainsFunc(k.owners, func(o owner) bool { return !o.locked }))
+	return len(k.owners) > 0 && (v.facts.Count() == 1 || !slices.ContainsFunc(k.owners, func(o owner) bool {
+		return !o.locked
+	}))
 }

@@ -85,8 +85,8 @@ func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule contr
 	return err
 }
 
-// followerLag delays a group that brings back the key of another row. Until a member of the shard has applied the reservation, a lookup on its node takes
-// its hint for the only entry, and returns that row instead of failing.
+// followerLag delays a group that brings back the key of another row. Until a member of the shard has applied the
+// reservation, a lookup on its node takes its hint for the only entry, and returns that row instead of failing.
 const followerLag = 500 * time.Millisecond
 
 func (s *Service) mayConflict(ctx context.Context, of globalindex.Shifts) bool {
@@ -99,7 +99,8 @@ func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.U
 	for _, shape := range s.UniqueShapes()[typeName] {
 		i := slices.IndexFunc(keys, func(k *rsm.UniqueKeys) bool { return k.Computes(shape) })
 		if i < 0 {
-			err = fmt.Errorf("the build of this node lacks the unique global index %q, or computes other keys: finish the deploy, and try again: %w: %w", shape.Name, group.ErrStateMismatch, catalog.ErrRefused)
+			err = fmt.Errorf("the build of this node lacks the unique global index %q, or computes other keys: "+
+				"finish the deploy, and try again: %w: %w", shape.Name, group.ErrStateMismatch, catalog.ErrRefused)
 			continue
 		}
 		unfit, shifts := keys[i].Unreadable, globalindex.Shifts{Type: typeName, Shape: shape}
@@ -109,7 +110,8 @@ func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.U
 				unfit = err
 				continue
 			}
-			shifts.All = append(shifts.All, globalindex.Shift{Entry: e, Rows: keys[i].Rows[key], Replaces: true, Undecided: keys[i].Undecided[key]})
+			shifts.All = append(shifts.All,
+				globalindex.Shift{Entry: e, Rows: keys[i].Rows[key], Replaces: true, Undecided: keys[i].Undecided[key]})
 		}
 		if unfit != nil && strict {
 			return nil, fmt.Errorf("a row does not fit the unique global index %q: %w: %w", shape.Name, unfit, catalog.ErrRefused)
@@ -119,11 +121,14 @@ func (s *Service) shiftsOf(name, typeName string, g ident.GroupID, keys []*rsm.U
 	return all, err
 }
 
-// refuseConflicts leaves out the other groups of the same restore. Its rehearsal has compared them, and knows which keys are moving.
+// refuseConflicts leaves out the other groups of the same restore. Its rehearsal has compared them, and knows which
+// keys are moving.
 func (s *Service) refuseConflicts(ctx context.Context, g *catalog.Group, of globalindex.Shifts) error {
 	found, err := s.conflicts(ctx, of, census{held: func(string) bool { return false }, restored: g})
 	if len(found) > 0 {
-		return control.RefusalOfDuplicate(found[0].Err, slices.ContainsFunc(of.All, func(s globalindex.Shift) bool { return s.Rows > 1 }))
+		return control.RefusalOfDuplicate(found[0].Err, slices.ContainsFunc(of.All, func(s globalindex.Shift) bool {
+			return s.Rows > 1
+		}))
 	}
 	return err
 }

@@ -54,16 +54,20 @@ func (p *poll) interruption(x *globalindex.Index) *Interruption {
 		i.Reason, i.Pending = "a build declares it without Unique, and can neither read it nor change its rows", same
 		i.Remedy = "declare it with Unique again, or give up its guarantee with fleetctl index drop " + which
 	case len(same) < len(p.specs):
-		i.Reason, i.Pending = "a build declares it in another form, so its reads and some unique writes fail until all nodes have that build and the index is rebuilt", same
-		i.Remedy = "if a migration has left the keys as they were, deploy it with SameKeysSince on the index; otherwise roll back, or finish the deploy quickly"
+		i.Reason, i.Pending = "a build declares it in another form, "+
+			"so its reads and some unique writes fail until all nodes have that build and the index is rebuilt", same
+		i.Remedy = "if a migration has left the keys as they were, deploy it with SameKeysSince on the index; " +
+			"otherwise roll back, or finish the deploy quickly"
 	case ready != nil && ready.Waits != "":
 		i.Reason = "it lacks the rows of restored or recovered objects: " + ready.Waits
-		i.Remedy = "fix the cause, for example by deploying the build that wrote the rows; the index then catches up by itself"
+		i.Remedy = "fix the cause, for example by deploying the build that wrote the rows; " +
+			"the index then catches up by itself"
 	case len(tooOld(rows)) == len(p.specs) && len(p.specs) > 0:
 		i.Reason = fmt.Sprintf("rows may have version %d, which no running build can read", rows.Version)
 		i.Remedy = "deploy the build with the migration again; if no such row exists, run fleetctl index rebuild " + which
 	case len(tooOld(rows)) > 0:
-		i.Reason = fmt.Sprintf("older builds cannot read rows of version %d, whose migration changes the type of a field or replaces a field of the key", rows.Version)
+		i.Reason = fmt.Sprintf("older builds cannot read rows of version %d, "+
+			"whose migration changes the type of a field or replaces a field of the key", rows.Version)
 		i.Remedy = "keep the fields of the key and give a retyped field a new name, or finish the deploy quickly"
 		if i.Begun = len(tooOld(p.writers().written(x).Rows)) > 0; !i.Begun { // afterward, only finishing helps
 			i.Pending = tooOld(rows)
@@ -71,7 +75,9 @@ func (p *poll) interruption(x *globalindex.Index) *Interruption {
 	case x.Enforced && p.lacking > 0 && len(p.specs) > 0:
 		i.Reason = "a build lacks it, so an object whose replicas all run that build cannot change the indexed rows"
 		i.Remedy = "deploy a build that declares the index as Dropped, or run fleetctl index drop " + which
-		i.Begun, i.Pending = p.lacking >= replicasOf(&p.specs[0]), p.nodesWith(func(s *globalindex.Spec) bool { return !s.Dropped })
+		i.Begun, i.Pending = p.lacking >= replicasOf(&p.specs[0]), p.nodesWith(func(s *globalindex.Spec) bool {
+			return !s.Dropped
+		})
 	default:
 		return nil
 	}

@@ -35,7 +35,9 @@ func (k *keeper) addLayout(ctx context.Context, c *catalog.Machine, old, next *g
 	}
 	limited, cancel := k.Exec.WithTimeout(ctx, orphanAge/2)
 	defer cancel()
-	how := &calloption.OnDemand{Replicas: replicasOf(spec), Require: spec.Require, MaxGroups: catalog.MaxGroups, MaxLingering: catalog.MaxGroups}
+	how := &calloption.OnDemand{
+		Replicas: replicasOf(spec), Require: spec.Require, MaxGroups: catalog.MaxGroups, MaxLingering: catalog.MaxGroups,
+	}
 	err := k.Exec.Each(l.Shards, 64, func(n int) error {
 		_, err := k.Control.Groups.Create(limited, next.ShardName(&l, n), globalindex.ShardType, how)
 		return err
@@ -128,7 +130,8 @@ func (k *keeper) build(ctx context.Context, t target) error {
 	})
 }
 
-// noteWaits records why a layout lacks rows, or that nothing is in its way if failure is nil. Its result includes the failure.
+// noteWaits records why a layout lacks rows, or that nothing is in its way if failure is nil. Its result includes the
+// failure.
 func (k *keeper) noteWaits(ctx context.Context, t target, failure error) error {
 	var waits string
 	if failure != nil {

@@ -74,9 +74,9 @@ func (f *finding) appendHits(hits []globalindex.Hit, place globalindex.Place) []
 
 // rowsWith returns the rows with a key in the objects that count, with their values if those are wanted. settled is false if an object without one may still get it.
 //
-// A transaction may move the key while the objects are asked, so that it is found in none of them or in two. Such an answer counts only
-// if no entry was added or renewed meanwhile. Each entry brings the key to its object at most once, so the answer must also last for
-// more rounds than there are entries to which the key could move.
+// A transaction may move the key while the objects are asked, so that it is found in none of them or in two. Such an
+// answer counts only if no entry was added or renewed meanwhile. Each entry brings the key to its object at most once,
+// so the answer must also last for more rounds than there are entries to which the key could move.
 func (s *Service) rowsWith(ctx context.Context, t target, key []byte, counts func(object string) bool, values bool) (hits []globalindex.Hit, settled bool, err error) {
 	if place := (globalindex.Place{Key: key}); place.Check() != nil {
 		return nil, true, nil
@@ -115,7 +115,8 @@ func (s *Service) rowsWith(ctx context.Context, t target, key []byte, counts fun
 		if rounds == 0 {
 			movable = min(unproven, len(entries)-1)
 		}
-		if len(hits) > 1 && slices.EqualFunc(hits, before, func(a, b globalindex.Hit) bool { return a.Place.Object == b.Place.Object }) && rounds > 0 {
+		if len(hits) > 1 && slices.EqualFunc(hits, before,
+			func(a, b globalindex.Hit) bool { return a.Place.Object == b.Place.Object }) && rounds > 0 {
 			movable = 0 // the same objects have had the key in two rounds
 		}
 	}

@@ -37,9 +37,10 @@ type rehearsal struct {
 }
 
 type rehearsedIndex struct {
-	shape     globalindex.Shape
-	rows      map[string][]string // the object of each row, by key
-	undecided map[string]string   // an object whose lock takes or frees the key. It counts only if the key has no other row
+	shape globalindex.Shape
+	rows  map[string][]string // the object of each row, by key
+	// An object whose lock takes or frees the key. It counts only if the key has no other row.
+	undecided map[string]string
 }
 
 // Add implements control.Rehearsal.
@@ -73,7 +74,9 @@ func (r *rehearsal) Add(object, typeName string, state io.Reader) (err error) {
 }
 
 // Duplicates implements control.Rehearsal.
-func (r *rehearsal) Duplicates(ctx context.Context, removed map[string]bool) (first []view.RestoredDuplicate, total int, err error) {
+func (r *rehearsal) Duplicates(
+	ctx context.Context, removed map[string]bool,
+) (first []view.RestoredDuplicate, total int, err error) {
 	byName := func(a, b name) int { return cmp.Or(cmp.Compare(a.typeName, b.typeName), cmp.Compare(a.index, b.index)) }
 	for _, n := range slices.SortedFunc(maps.Keys(r.indexes), byName) {
 		in := r.indexes[n]
@@ -87,22 +90,28 @@ func (r *rehearsal) Duplicates(ctx context.Context, removed map[string]bool) (fi
 			keys = append(keys, []byte(key))
 		}
 		slices.SortFunc(keys, bytes.Compare)
-		c := census{Service: r.Service, ignores: func(p *globalindex.Place) bool { return r.objects[p.Object] || removed[p.Object] }}
-		err := c.each(ctx, &globalindex.Shifts{Type: n.typeName, Shape: in.shape}, keys, func(key []byte, others []globalindex.Place) {
-			own := in.rows[string(key)]
-			if len(own)+len(others) < 2 {
-				return
-			}
-			if total++; total > listedDuplicates {
-				return
-			}
-			slices.Sort(own)
-			d := view.RestoredDuplicate{Type: n.typeName, Index: n.index, Key: tables.ShowKey(c.index.KeyShape, key), InBackup: own[:min(len(own), listedRows)]}
-			for _, p := range others {
-				d.InFleet = append(d.InFleet, p.Object)
-			}
-			first = append(first, d)
-		})
+		c := census{Service: r.Service, ignores: func(p *globalindex.Place) bool {
+			return r.objects[p.Object] || removed[p.Object]
+		}}
+		err := c.each(ctx, &globalindex.Shifts{Type: n.typeName, Shape: in.shape}, keys,
+			func(key []byte, others []globalindex.Place) {
+				own := in.rows[string(key)]
+				if len(own)+len(others) < 2 {
+					return
+				}
+				if total++; total > listedDuplicates {
+					return
+				}
+				slices.Sort(own)
+				d := view.RestoredDuplicate{
+					Type: n.typeName, Index: n.index, Key: tables.ShowKey(c.index.KeyShape, key),
+					InBackup: own[:min(len(own), listedRows)],
+				}
+				for _, p := range others {
+					d.InFleet = append(d.InFleet, p.Object)
+				}
+				first = append(first, d)
+			})
 		if err != nil {
 			return nil, 0, err
 		}

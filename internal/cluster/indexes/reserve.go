@@ -86,7 +86,8 @@ func (s *Service) withRecord(ctx context.Context, of *globalindex.Shifts, do fun
 	why, own := errors.AsType[notReady](err)
 	if !own {
 		why = "one of its shards, or an object that may have a key, does not answer"
-		s.Log.Warn("the keys of a rewind, a restore or an import cannot be checked", "type", of.Type, "index", of.Shape.Name, "error", err)
+		s.Log.Warn("the keys of a rewind, a restore or an import cannot be checked", "type", of.Type, "index", of.Shape.Name,
+			"error", err)
 	}
 	return globalindex.Unavailable(of.Shape.Name, string(why))
 }
@@ -101,7 +102,9 @@ type Conflict struct {
 //
 // If held is nil, it looks only at the rows that exist now. Otherwise the keys must be reserved, and the answer is final. held then reports whether an
 // object changes only by these shifts.
-func (s *Service) Conflicts(ctx context.Context, of globalindex.Shifts, held func(object string) bool) ([]Conflict, error) {
+func (s *Service) Conflicts(
+	ctx context.Context, of globalindex.Shifts, held func(object string) bool,
+) ([]Conflict, error) {
 	return s.conflicts(ctx, of, census{held: held})
 }
 
@@ -116,7 +119,9 @@ func (s *Service) conflicts(ctx context.Context, of globalindex.Shifts, c census
 	}
 	slices.SortFunc(keys, bytes.Compare)
 	c.Service, c.ignores = s, func(p *globalindex.Place) bool {
-		return slices.ContainsFunc(byKey[string(p.Key)], func(s *globalindex.Shift) bool { return s.Replaces && s.Place.Object == p.Object })
+		return slices.ContainsFunc(byKey[string(p.Key)], func(s *globalindex.Shift) bool {
+			return s.Replaces && s.Place.Object == p.Object
+		})
 	}
 	err = c.each(ctx, &of, slices.CompactFunc(keys, bytes.Equal), func(key []byte, present []globalindex.Place) {
 		rows := len(present)
@@ -147,7 +152,9 @@ type census struct {
 }
 
 // each calls visit with the rows of each key. The keys must be distinct.
-func (c *census) each(ctx context.Context, of *globalindex.Shifts, keys [][]byte, visit func(key []byte, rows []globalindex.Place)) error {
+func (c *census) each(
+	ctx context.Context, of *globalindex.Shifts, keys [][]byte, visit func(key []byte, rows []globalindex.Place),
+) error {
 	for some := range slices.Chunk(keys, reservedKeys) {
 		err := c.withRecord(ctx, of, func(ctx context.Context, x *globalindex.Index) error {
 			c.index, c.rows = x, make(map[string][]globalindex.Place)
@@ -172,8 +179,8 @@ func duplicate(index, keyShape string, key []byte) error {
 	return fmt.Errorf("several rows would have the key %s of the unique global index %q: %w", tables.ShowKey(keyShape, key), index, group.ErrDuplicate)
 }
 
-// take counts the rows of keys. A transaction may move a key away before its owner is asked, and a reservation does not stop that. So a
-// key that seems to have no row is counted again if it has got a new entry.
+// take counts the rows of keys. A transaction may move a key away before its owner is asked, and a reservation does not
+// stop that. So a key that seems to have no row is counted again if it has got a new entry.
 func (c *census) take(ctx context.Context, keys [][]byte) error {
 	type version struct {
 		key, object string
@@ -182,7 +189,9 @@ func (c *census) take(ctx context.Context, keys [][]byte) error {
 	counted := make(map[version]bool)
 	for len(keys) > 0 {
 		entries, err := c.entriesOf(ctx, keys)
-		entries = slices.DeleteFunc(entries, func(e globalindex.Entry) bool { return counted[version{string(e.Place.Key), e.Place.Object, e.Stamp}] })
+		entries = slices.DeleteFunc(entries, func(e globalindex.Entry) bool {
+			return counted[version{string(e.Place.Key), e.Place.Object, e.Stamp}]
+		})
 		if err == nil {
 			err = c.countSettled(ctx, entries)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-// A restore waits for the indexes twice. They must exist before it adds a group, so that the group can reserve its keys. And they must have the
-// restored rows before it returns, so that its caller does not read an incomplete list.
+// A restore waits for the indexes twice. They must exist before it adds a group, so that the group can reserve its
+// keys. And they must have the restored rows before it returns, so that its caller does not read an incomplete list.
 
 // restoresWholeFleet reports whether a full restore is incomplete. No shard can be created meanwhile. c may be nil.
 func restoresWholeFleet(c *catalog.Machine) bool {
@@ -41,7 +41,8 @@ func (s *Service) Prepare(ctx context.Context, types []string) error {
 	return nil
 }
 
-// awaitRecords waits for the unique indexes of a type that the fleet is about to record, as it is just after its first start.
+// awaitRecords waits for the unique indexes of a type that the fleet is about to record, as it is just after its first
+// start.
 func (s *Service) awaitRecords(ctx context.Context, typeName string) error {
 	for _, d := range s.declaredUnique(typeName) {
 		giveUp := s.Exec.Monotonic() + int64(s.Router.Timeout)
@@ -54,7 +55,8 @@ func (s *Service) awaitRecords(ctx context.Context, typeName string) error {
 				break
 			}
 			if s.Exec.Monotonic() > giveUp {
-				return globalindex.Unavailable(d.Name, "the fleet has not begun to build it yet; see fleetctl doctor, and try again")
+				return globalindex.Unavailable(d.Name,
+					"the fleet has not begun to build it yet; see fleetctl doctor, and try again")
 			}
 			if err := s.Exec.Await(ctx, awaitEvery); err != nil {
 				return err
@@ -132,7 +134,8 @@ func (s *Service) catalogAnswers(ctx context.Context, within time.Duration) bool
 	return s.Router.CatchUp(ctx) == nil
 }
 
-// AwaitRows implements control.Indexes. It does the keeper's work from the newest group to the oldest, so the two meet in the middle.
+// AwaitRows implements control.Indexes. It does the keeper's work from the newest group to the oldest, so the two meet
+// in the middle.
 func (s *Service) AwaitRows(ctx context.Context, groups []*catalog.Group, stall time.Duration) error {
 	slices.SortFunc(groups, func(a, b *catalog.Group) int { return cmp.Compare(b.ID, a.ID) })
 	remaining, giveUp := scheduler.WithCancel(ctx, s.Exec)

@@ -14,8 +14,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
-// A writer never waits for another object's lock while it keeps others waiting, because that lock's transaction may need the
-// writer's object. It only looks at its rivals, and steps aside if one of them has not decided yet. DESIGN.md has the rules.
+// A writer never waits for another object's lock while it keeps others waiting, because that lock's transaction may
+// need the writer's object. It only looks at its rivals, and steps aside if one of them has not decided yet. DESIGN.md
+// has the rules.
 
 // rivalTime limits one wait for rivals. In a healthy fleet they end within a few round trips.
 const rivalTime = claimTime
@@ -44,7 +45,9 @@ func (s *Service) peek(ctx context.Context, x *globalindex.Index, entries []glob
 
 // peekRelease6 is peek for an object whose leader may run release 6. There, only a request passes a lock, and
 // the answer does not say which rows the lock removes.
-func (s *Service) peekRelease6(ctx context.Context, x *globalindex.Index, entries []globalindex.Entry) ([]finding, error) {
+func (s *Service) peekRelease6(
+	ctx context.Context, x *globalindex.Index, entries []globalindex.Entry,
+) ([]finding, error) {
 	limited, cancel := s.Exec.WithTimeout(ctx, claimTime/6)
 	found, err := s.probe(limited, x, entries, false)
 	late := err != nil && (limited.Err() != nil || errors.Is(err, context.DeadlineExceeded))
@@ -62,7 +65,9 @@ func (s *Service) peekRelease6(ctx context.Context, x *globalindex.Index, entrie
 }
 
 // eachObject calls f with the entries of each object, and with their positions.
-func (s *Service) eachObject(entries []globalindex.Entry, f func(own []globalindex.Entry, positions []int) error) error {
+func (s *Service) eachObject(
+	entries []globalindex.Entry, f func(own []globalindex.Entry, positions []int) error,
+) error {
 	objects := byObject(entries)
 	return s.Exec.Each(len(objects), typedef.MaxGroups, func(n int) error {
 		own := make([]globalindex.Entry, len(objects[n]))
@@ -80,7 +85,9 @@ func (s *Service) awaitRivals(ctx context.Context, rivals []rival) bool {
 	compare := func(a, b rival) int {
 		return cmp.Or(cmp.Compare(a.entry.Place.Object, b.entry.Place.Object), bytes.Compare(a.lock[:], b.lock[:]))
 	}
-	writes := slices.CompactFunc(slices.SortedFunc(slices.Values(rivals), compare), func(a, b rival) bool { return compare(a, b) == 0 })
+	writes := slices.CompactFunc(slices.SortedFunc(slices.Values(rivals), compare), func(a, b rival) bool {
+		return compare(a, b) == 0
+	})
 	return s.Exec.Each(len(writes), parallelCalls, func(i int) error { return s.awaitRival(ctx, writes[i]) }) == nil
 }
 
@@ -104,8 +111,8 @@ func (s *Service) awaitRival(ctx context.Context, r rival) error {
 	}
 }
 
-// watchRivals waits for rivals in the background, and returns the globalindex.Verdicts.Await for that. It begins at once, since
-// only this wait ends a claim that its object has abandoned.
+// watchRivals waits for rivals in the background, and returns the globalindex.Verdicts.Await for that. It begins at
+// once, since only this wait ends a claim that its object has abandoned.
 func (s *Service) watchRivals(rivals []rival) func(done func(ended bool)) {
 	over, ended := make(chan struct{}), false
 	s.Exec.Background(func(ctx context.Context) {

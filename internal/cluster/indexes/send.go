@@ -104,7 +104,8 @@ func (s *Service) send(ctx context.Context, to name, object string, as sender) (
 }
 
 func (s *Service) step(ctx context.Context, object string, g ident.GroupID, step *globalindex.Step) error {
-	if route, known := s.Router.Table.Get(object); known && route.Group < g { // the router would refuse the request, and keep that route
+	// The router would refuse the request, and keep that route.
+	if route, known := s.Router.Table.Get(object); known && route.Group < g {
 		s.Router.ForgetRoute(object, route.Group)
 	}
 	failure, err := s.request(ctx, object, g, globalindex.Inquiry{Step: step})

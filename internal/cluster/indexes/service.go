@@ -13,7 +13,8 @@
 //	forget.go      what an erase needs
 //	duplicates.go  keys that several rows have; owners.go checks the keys of an import
 //	keeper.go      what the catalog's leader does; declare.go follows the builds, and layouts.go builds and removes layouts
-//	written.go     which rows builds have written, for older readers; interruption.go tells when builds keep an index from serving
+//	written.go     which rows builds have written, for older readers;
+//	               interruption.go tells when builds keep an index from serving
 //	status.go      the state of indexes, for operators; show.go has their keys and rows, and trouble.go what goes wrong
 //	operate.go     rebuilding, dropping and awaiting an index; verify.go compares it with its rows
 package indexes

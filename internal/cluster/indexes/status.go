@@ -26,7 +26,9 @@ func (s *Service) Describe() (all []view.GlobalIndex) {
 }
 
 // describe returns false for an index that builds declare only as dropped, once it is gone. x may be nil.
-func describe(c *catalog.Machine, records *globalindex.Records, n name, x *globalindex.Index) (v view.GlobalIndex, exists bool) {
+func describe(
+	c *catalog.Machine, records *globalindex.Records, n name, x *globalindex.Index,
+) (v view.GlobalIndex, exists bool) {
 	v = view.GlobalIndex{Type: n.typeName, Name: n.index, State: view.IndexWaiting}
 	p := pollOf(c, records, n.typeName, n.index)
 	wanted := slices.IndexFunc(p.specs, func(s globalindex.Spec) bool { return !s.Dropped })
@@ -37,7 +39,8 @@ func describe(c *catalog.Machine, records *globalindex.Records, n name, x *globa
 		describeRecord(&v, retireLost(c, x))
 		if i := p.interruption(x); i != nil && i.Begun {
 			v.State, v.Waits = view.IndexInterrupted, i.Reason
-		} else if v.State == view.IndexReady && (p.drops(x) || !x.Unique && p.lacking > 0) { // a leader that lacks it sends no changes
+		} else if v.State == view.IndexReady && (p.drops(x) || !x.Unique && p.lacking > 0) {
+			// A leader that lacks it sends no changes.
 			v.State = view.IndexWaiting
 		}
 	case wanted < 0:

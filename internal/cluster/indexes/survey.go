@@ -65,7 +65,8 @@ type keyScan struct {
 	findings []finding
 }
 
-// rivals returns the writes that may have changed an owner already. Nobody can take a key before its owner has begun to free it.
+// rivals returns the writes that may have changed an owner already. Nobody can take a key before its owner has begun to
+// free it.
 func (v *survey) rivals() (all []rival) {
 	for _, k := range v.keys {
 		if all = append(all, k.freeing...); len(k.owners) == 0 {
@@ -211,17 +212,21 @@ func (v *survey) hasSameEntries(ctx context.Context) (bool, error) {
 	return !changed.Load(), err
 }
 
-// A recordedQuery is a group.Caller that makes one query as a transaction function would. The leader then notes which rows it has
-// read, and so can tell later that these were never changed. Asking twice would miss a row that came and went in between.
+// A recordedQuery is a group.Caller that makes one query as a transaction function would. The leader then notes which
+// rows it has read, and so can tell later that these were never changed. Asking twice would miss a row that came and
+// went in between.
 type recordedQuery struct {
 	routed
 	trial typedef.Trial
 }
 
-func (q *recordedQuery) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+func (q *recordedQuery) Query(
+	ctx context.Context, name string, query []byte, opts ...group.CallOption,
+) ([]byte, error) {
 	q.trial.Steps = typedef.Steps{{Query: true, Body: bytes.Clone(query), Role: typedef.Succeeded}}
 	a, err := q.send(ctx, name)
-	if a.Status == typedef.Failed { // an ordinary query returns the error as it is known. If that succeeds, check finds no record
+	// An ordinary query returns the error as it is known. If that succeeds, check finds no record.
+	if a.Status == typedef.Failed {
 		return q.routed.Query(ctx, name, query, opts...)
 	}
 	q.trial.Steps[0].Settle(a)

@@ -37,7 +37,8 @@ func (k *keeper) noteTrouble(x *globalindex.Index, p *poll, failure error) {
 	}
 	wanted := slices.IndexFunc(p.specs, func(s globalindex.Spec) bool { return !s.Dropped })
 	k.troubles.Store(k.name, Trouble{
-		Failing: since(old.Failing, failure != nil), Failure: failure, Split: since(old.Split, wanted >= 0 && (!p.allows(p.specs[wanted].Shape) || p.unknown > 0 && (x == nil || x.Dropped || x.Dropping))),
+		Failing: since(old.Failing, failure != nil), Failure: failure, Split: since(old.Split, wanted >= 0 &&
+			(!p.allows(p.specs[wanted].Shape) || p.unknown > 0 && (x == nil || x.Dropped || x.Dropping))),
 		Abandoned: x != nil && x.Enforced && len(p.specs)+p.unknown == 0,
 	})
 }

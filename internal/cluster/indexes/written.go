@@ -29,7 +29,8 @@ func (p *poll) written(x *globalindex.Index) globalindex.Written {
 	return w
 }
 
-// writers returns the poll without the builds that cannot have written their rows, because too few nodes could read those.
+// writers returns the poll without the builds that cannot have written their rows, because too few nodes could read
+// those.
 func (p poll) writers() *poll {
 	all := p.specs
 	p.specs = slices.DeleteFunc(slices.Clone(all), func(writer globalindex.Spec) bool {
@@ -56,11 +57,13 @@ func (k *keeper) recordWritten(ctx context.Context, old, next globalindex.Writte
 	}
 	ctx, cancel := k.Router.WithTimeout(ctx)
 	defer cancel()
-	_, err := k.Router.Propose(ctx, &catalog.SwapSetting{Key: globalindex.WrittenKey(k.typeName, k.index), Old: old.Setting(), New: next.Setting()})
+	_, err := k.Router.Propose(ctx,
+		&catalog.SwapSetting{Key: globalindex.WrittenKey(k.typeName, k.index), Old: old.Setting(), New: next.Setting()})
 	return cmp.Or(err, k.Router.CatchUp(ctx))
 }
 
-// forgetWritten is called when the running builds have decoded every row, so none is left of a build that was rolled back.
+// forgetWritten is called when the running builds have decoded every row, so none is left of a build that was rolled
+// back.
 func (k *keeper) forgetWritten(ctx context.Context) error {
 	records := k.Catalog.Indexes()
 	if records == nil {

@@ -9,29 +9,33 @@ import (
 	"github.com/raftfleet/raftfleet/placement"
 )
 
-// A node that is about to stop takes its remaining replicas along, so moving them matters more than the latency of calls. These moves are
-// hurried: they begin first, in slots of their own, which neither slow calls nor other moves can take away.
+// A node that is about to stop takes its remaining replicas along, so moving them matters more than the latency of
+// calls. These moves are hurried: they begin first, in slots of their own, which neither slow calls nor other moves can
+// take away.
 
 const (
-	// hurriedPlaces is the least number of places for hurried moves, and leavingPlaces the same while a node leaves for good. With more
-	// places, more moves share each sync, but calls wait in longer queues.
+	// hurriedPlaces is the least number of places for hurried moves, and leavingPlaces the same while a node leaves for
+	// good. With more places, more moves share each sync, but calls wait in longer queues.
 	hurriedPlaces = 256
 	leavingPlaces = 640
-	// hurriedBatched is how many hurried groups move in batches at a time. If their batches fail, they all move one by one.
+	// hurriedBatched is how many hurried groups move in batches at a time. If their batches fail, they all move one by
+	// one.
 	hurriedBatched = 3 * lumpGroups
 	// hurriedStuckAfter is how long a hurried move may make no progress before it gets other receivers, if there are any.
 	hurriedStuckAfter = 10 * time.Second
-	// hurriedRemeasure is how soon the nodes are asked again for sizes that they have not given. Few groups of unknown size move at a time.
+	// hurriedRemeasure is how soon the nodes are asked again for sizes that they have not given. Few groups of unknown
+	// size move at a time.
 	hurriedRemeasure = 2 * time.Second
-	// hurriedTrust limits Limits.TrustAfter while a node leaves for good. Even a node that has just restarted is safer than that one.
+	// hurriedTrust limits Limits.TrustAfter while a node leaves for good. Even a node that has just restarted is safer
+	// than that one.
 	hurriedTrust = 2 * time.Second
 )
 
 // departures has the nodes that are in a hurry to get rid of their replicas.
 type departures map[ident.NodeID]catalog.Departure
 
-// findDepartures sets d.departures. The deadline of a node that has stopped is over, but a node that has left for good stays urgent,
-// because its groups have lost a replica.
+// findDepartures sets d.departures. The deadline of a node that has stopped is over, but a node that has left for good
+// stays urgent, because its groups have lost a replica.
 func (d *decision) findDepartures() {
 	d.departures = make(departures)
 	for i := range d.nodes {
@@ -77,7 +81,8 @@ func (d *decision) departure(g *catalog.Group, kind placement.Kind) catalog.Depa
 	return d.departures.among(g.Configured())
 }
 
-// hurries reports whether a change uses the slots for hurried moves. Only a node that leaves for good overrides an operator's limit.
+// hurries reports whether a change uses the slots for hurried moves. Only a node that leaves for good overrides an
+// operator's limit.
 func (d *decision) hurries(g *catalog.Group, kind placement.Kind) bool {
 	how := d.departure(g, kind)
 	return how == catalog.Leaving || how == catalog.Stopping && d.limits.Moves == 0

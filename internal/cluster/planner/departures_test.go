@@ -19,7 +19,9 @@ func (f *fleet) depart(how catalog.Departure, nodes ...ident.NodeID) {
 
 func (f *fleet) addOn(prefix string, count int, nodes ...ident.NodeID) {
 	for i := range count {
-		f.apply(&catalog.AddGroup{Name: fmt.Sprint(prefix, i), Type: "t", Replicas: len(nodes), Members: nodes, Preferred: nodes[0]})
+		f.apply(&catalog.AddGroup{
+			Name: fmt.Sprint(prefix, i), Type: "t", Replicas: len(nodes), Members: nodes, Preferred: nodes[0],
+		})
 	}
 }
 
@@ -49,7 +51,10 @@ func TestHazard390_WhatSlowsADeparture(t *testing.T) {
 		{"a restart of the receiver", func(f *fleet) { f.join(4, "z0") }, 0, fullSpeed},
 		{"pending transfers", func(f *fleet) {
 			for _, g := range f.c.Groups("", 0) {
-				lead := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: g.TargetNodes(), Preferred: 2, Cause: placement.Cause{Kind: placement.Lead}}
+				lead := catalog.Target{
+					Group: g.ID, IfEpoch: g.Epoch, Members: g.TargetNodes(), Preferred: 2,
+					Cause: placement.Cause{Kind: placement.Lead},
+				}
 				f.apply(&catalog.SetTargets{Targets: []catalog.Target{lead}})
 			}
 		}, hurried, fullSpeed},
@@ -123,7 +128,8 @@ func TestHazard390_AMoveGivesUpAnUnavailableReceiver(t *testing.T) {
 			f.decideFor(redirectAfter + time.Second)
 			for _, g := range f.c.Groups("", 0) {
 				if !slices.Equal(g.TargetNodes(), want) || g.CooldownUntil != 0 {
-					t.Errorf("%s receiver: the target is %v with a cooldown until %d, want %v", name, g.TargetNodes(), g.CooldownUntil, want)
+					t.Errorf("%s receiver: the target is %v with a cooldown until %d, want %v",
+						name, g.TargetNodes(), g.CooldownUntil, want)
 				}
 			}
 		}
@@ -136,19 +142,23 @@ func TestHazard390_AHurriedMoveBypassesAReceiverWithoutProgress(t *testing.T) {
 	f.depart(catalog.Leaving, 1)
 	id := f.do().Targets[0].Group
 	f.lag, f.lagging = map[ident.GroupID]uint64{id: 5}, map[ident.GroupID][]ident.NodeID{id: {4}}
-	if f.decideFor(2 * hurriedStuckAfter); f.loads()[4] != 1 {
+	f.decideFor(2 * hurriedStuckAfter)
+	if f.loads()[4] != 1 {
 		t.Fatalf("the only receiver was given up: %v", f.loads())
 	}
 	f.join(5, "z0")
-	if f.decideFor(time.Second); f.loads()[5] != 1 || f.loads()[4] != 0 {
+	f.decideFor(time.Second)
+	if f.loads()[5] != 1 || f.loads()[4] != 0 {
 		t.Fatalf("the new node is not used: %v", f.loads())
 	}
 	f.depart(catalog.Stopping, 4)
-	if f.decideFor(time.Second); f.state(4) != placement.Draining {
+	f.decideFor(time.Second)
+	if f.state(4) != placement.Draining {
 		t.Errorf("the former receiver is %s, although it may have been promoted", f.state(4))
 	}
 	f.settle()
-	if f.do(); f.state(4) != placement.Inactive {
+	f.do()
+	if f.state(4) != placement.Inactive {
 		t.Errorf("the former receiver is %s after the move", f.state(4))
 	}
 }
@@ -159,7 +169,8 @@ func TestHazard390_ALostAnswerAboutSizesDoesNotSlowADeparture(t *testing.T) {
 	f.depart(catalog.Stopping, 1)
 	f.decideFor(time.Second)
 	f.size = func(ident.GroupID) int64 { return 1000 }
-	if f.decideFor(2 * hurriedRemeasure); f.moving() != 50 {
+	f.decideFor(2 * hurriedRemeasure)
+	if f.moving() != 50 {
 		t.Errorf("%d groups move", f.moving())
 	}
 }

@@ -95,7 +95,10 @@ func (f *fleet) decide() Decision {
 			sizes[g] = f.size(g)
 		}
 	}
-	d := f.planner.Decide(View{Sizes: sizes, Calls: f.calls, Now: f.now, Real: f.now, Catalog: f.c, Limits: f.limits, Hearing: f.hearing, Missed: f.missed, Damaged: f.damaged, Lag: f.lag, Lagging: f.lagging, Copying: f.copying, Took: f.took})
+	d := f.planner.Decide(View{
+		Sizes: sizes, Calls: f.calls, Now: f.now, Real: f.now, Catalog: f.c, Limits: f.limits, Hearing: f.hearing,
+		Missed: f.missed, Damaged: f.damaged, Lag: f.lag, Lagging: f.lagging, Copying: f.copying, Took: f.took,
+	})
 	f.measure = d.Measure
 	return d
 }

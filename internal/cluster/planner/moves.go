@@ -169,7 +169,8 @@ func (d *decision) hold(g *catalog.Group, kind placement.Kind) Hold {
 	switch {
 	case d.pause != nil && departure != catalog.Leaving:
 		return HeldPaused
-	case d.safetyHold != "" && departure == catalog.Unhurried && !requested(kind) && !(kind == placement.Repair && d.forgot(g)):
+	case d.safetyHold != "" && departure == catalog.Unhurried && !requested(kind) &&
+		!(kind == placement.Repair && d.forgot(g)):
 		return HeldForSafety
 	case d.lacksQuorum(g):
 		return HeldNoQuorum

@@ -31,7 +31,8 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 			break
 		}
 		return placement.Active, "it is heard again"
-	case node.State == placement.Draining && d.Catalog.NumHosted(node.ID) == 0 && len(d.Catalog.EffectsOn(node.ID)) == 0 && !d.mayStillVote(node.ID):
+	case node.State == placement.Draining && d.Catalog.NumHosted(node.ID) == 0 &&
+		len(d.Catalog.EffectsOn(node.ID)) == 0 && !d.mayStillVote(node.ID):
 		if node.Departure() == catalog.Leaving {
 			return placement.Inactive, node.Reason
 		}
@@ -49,7 +50,8 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 	return node.State, ""
 }
 
-// mayStillVote reports whether a running node was the receiver of a move that got another target. It may have been promoted by then.
+// mayStillVote reports whether a running node was the receiver of a move that got another target. It may have been
+// promoted by then.
 func (d *decision) mayStillVote(id ident.NodeID) bool {
 	return d.hears(id) && slices.ContainsFunc(d.Catalog.Unsettled(), func(g *catalog.Group) bool {
 		_, named := catalog.MemberOn(g.Named, id)

@@ -95,9 +95,16 @@ func (p *pace) follow(d *decision, t *tracker) room {
 	p.noteSizes(d)
 
 	r := room{pace: p, limit: limit}
-	r.paced = pool{any: limit, places: int(p.places), atOnce: max(firstPlaces, int(p.places)/startShare), fixed: d.limits.Moves > 0}
-	r.hurried = pool{any: max(limit, new(Limits).MovesFor(len(d.nodes))), places: max(int(p.places), d.departures.places()), atOnce: hurriedPlaces}
-	r.members, r.leads = d.onTheMove(t, func(g *catalog.Group) { r.poolFor(d.hurries(g, g.Cause.Kind)).count(p.taken[g.ID]) })
+	r.paced = pool{
+		any: limit, places: int(p.places), atOnce: max(firstPlaces, int(p.places)/startShare), fixed: d.limits.Moves > 0,
+	}
+	r.hurried = pool{
+		any: max(limit, new(Limits).MovesFor(len(d.nodes))), places: max(int(p.places), d.departures.places()),
+		atOnce: hurriedPlaces,
+	}
+	r.members, r.leads = d.onTheMove(t, func(g *catalog.Group) {
+		r.poolFor(d.hurries(g, g.Cause.Kind)).count(p.taken[g.ID])
+	})
 	r.paced.lump = p.lumps.due(d.Now, r.paced.batched, p.least == firstPlaces)
 	if r.hurried.batched <= hurriedBatched-lumpGroups {
 		r.hurried.lump = lumpGroups
@@ -211,7 +218,8 @@ func (p *pool) count(places int) {
 	}
 }
 
-// take reports whether a group may begin to move. After the first one that may not, no other one of its pool may: they are less urgent.
+// take reports whether a group may begin to move. After the first one that may not, no other one of its pool may: they
+// are less urgent.
 func (r *room) take(p *pool, id ident.GroupID) bool {
 	switch places := r.needs[id]; {
 	case p.full:

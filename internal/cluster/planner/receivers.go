@@ -9,8 +9,9 @@ import (
 	"github.com/raftfleet/raftfleet/placement"
 )
 
-// Gossip needs many seconds to miss a crashed node, and the fleet waits minutes before it gives the node up. Moves cannot wait that long
-// for their receiver. Plans choose no node that does not answer, and a move toward such a node gets another target.
+// Gossip needs many seconds to miss a crashed node, and the fleet waits minutes before it gives the node up. Moves
+// cannot wait that long for their receiver. Plans choose no node that does not answer, and a move toward such a node
+// gets another target.
 
 // redirectAfter is how long a move waits for a receiver that is unavailable.
 const redirectAfter = 2 * time.Second
@@ -52,8 +53,9 @@ func (p *Planner) findUnavailable(d *decision) {
 	}
 }
 
-// redirect gives a moving group another target if one of its receivers is unavailable, and reports whether it has. The other receivers
-// keep their copies. If no node can take over, the member stays where it is. The group is not at fault, so it gets no cooldown.
+// redirect gives a moving group another target if one of its receivers is unavailable, and reports whether it has. The
+// other receivers keep their copies. If no node can take over, the member stays where it is. The group is not at fault,
+// so it gets no cooldown.
 func (d *decision) redirect(g *catalog.Group) bool {
 	isUnavailable := func(m catalog.Member) bool { return d.unavailable[m.Node] && !slices.Contains(g.Configured(), m) }
 	if !slices.ContainsFunc(g.Target, isUnavailable) || len(g.Configured()) == 0 || d.paused(g) || d.lacksQuorum(g) {
@@ -73,8 +75,8 @@ func (d *decision) redirect(g *catalog.Group) bool {
 	return ok
 }
 
-// bypassLagging replaces the receivers of a hurried move that answer but make no progress, and reports whether it has. They may only be
-// overloaded, so the move goes on unless other nodes can take their place.
+// bypassLagging replaces the receivers of a hurried move that answer but make no progress, and reports whether it has.
+// They may only be overloaded, so the move goes on unless other nodes can take their place.
 func (d *decision) bypassLagging(g *catalog.Group) bool {
 	lags := func(m catalog.Member) bool {
 		return slices.Contains(d.Lagging[g.ID], m.Node) && !slices.Contains(g.Configured(), m)
@@ -83,7 +85,8 @@ func (d *decision) bypassLagging(g *catalog.Group) bool {
 		return false
 	}
 	t, ok := d.targetWithout(g, lags)
-	if !ok || len(t.Members) < len(g.Target) || slices.ContainsFunc(t.Members, func(id ident.NodeID) bool { return d.departures[id] != catalog.Unhurried }) {
+	if !ok || len(t.Members) < len(g.Target) ||
+		slices.ContainsFunc(t.Members, func(id ident.NodeID) bool { return d.departures[id] != catalog.Unhurried }) {
 		return false
 	}
 	d.target(t)
@@ -94,7 +97,8 @@ func (d *decision) bypassLagging(g *catalog.Group) bool {
 func (d *decision) targetWithout(g *catalog.Group, isUnavailable func(catalog.Member) bool) (catalog.Target, bool) {
 	isUnfit := func(id ident.NodeID) bool {
 		m, known := g.MemberOn(id)
-		return known && isUnavailable(m) || slices.Contains(d.Damaged[g.ID], m) || g.Cause.Kind == placement.Damaged && g.Cause.From == id
+		return known && isUnavailable(m) || slices.Contains(d.Damaged[g.ID], m) ||
+			g.Cause.Kind == placement.Damaged && g.Cause.From == id
 	}
 	from := placementGroup(g, d.Catalog.Usage())
 	from.Members = nil

@@ -119,7 +119,8 @@ func (d *decision) takeBackOverfilling(moving map[ident.GroupID]*catalog.Group) 
 		g := moving[id]
 		lacksRoom := func(m catalog.Member) bool { return !slices.Contains(g.Configured(), m) && room.refuses(m.Node, g) }
 		late := d.log.Sub(time.Unix(0, g.Since)) > SurveyEvery
-		if late && !d.taken[g.ID] && !d.paused(g) && len(g.Configured()) > 0 && slices.ContainsFunc(g.Target, lacksRoom) && !d.lacksQuorum(g) && !d.hopeless(g) {
+		if late && !d.taken[g.ID] && !d.paused(g) && len(g.Configured()) > 0 && slices.ContainsFunc(g.Target, lacksRoom) &&
+			!d.lacksQuorum(g) && !d.hopeless(g) {
 			d.takeBack(g, noRoomCooldown<<min(g.Failures, noRoomDoublings))
 		}
 	}

@@ -169,7 +169,9 @@ func (d *decision) takeBack(g *catalog.Group, cooldown time.Duration) {
 
 // planOne returns the target that placement would choose for one group if some nodes were dead.
 func (d *decision) planOne(g placement.Group, dead func(ident.NodeID) bool) (placement.Target, bool) {
-	in := placement.Input{Nodes: d.plannedNodes(), Groups: []placement.Group{g}, Policy: d.limits.policy(d.Catalog.Usage())}
+	in := placement.Input{
+		Nodes: d.plannedNodes(), Groups: []placement.Group{g}, Policy: d.limits.policy(d.Catalog.Usage()),
+	}
 	in.Groups[0].InCooldown = g.Usage != placement.Usage{} // one group says nothing about the balance of bytes and calls
 	d.leaveRoom(in.Nodes, &g)
 	for i := range in.Nodes {

@@ -140,10 +140,12 @@ func (t *tracker) best(d *decision) *placement.Part {
 	return t.plan
 }
 
-// waits reports whether a change of a group cannot begin now, however few others move, or is a drain that gives way to a departure.
+// waits reports whether a change of a group cannot begin now, however few others move, or is a drain that gives way to
+// a departure.
 func (d *decision) waits(id ident.GroupID, kind placement.Kind) bool {
 	g, ok := d.Catalog.GroupByID(id)
-	return !ok || d.hold(g, kind) != "" || len(d.departures) > 0 && d.departures.of(g) == catalog.Unhurried && kind == placement.Drain
+	return !ok || d.hold(g, kind) != "" ||
+		len(d.departures) > 0 && d.departures.of(g) == catalog.Unhurried && kind == placement.Drain
 }
 
 // NextMoves returns the plan that a planner would make at the given time. With very many groups it has only the most urgent changes.

@@ -21,7 +21,8 @@ func GroupCause(g *catalog.Group, ns catalog.Names) string {
 // CauseText says why a target changes.
 func CauseText(c placement.Cause, ns catalog.Names) string {
 	from, to := "node "+ns.Of(c.From), "node "+ns.Of(c.To)
-	if c.To == 0 && (c.From == 0 && c.Kind != placement.Create && c.Kind != 0 || c.Kind >= placement.Spread) && c.Kind != placement.Lead {
+	if c.To == 0 && (c.From == 0 && c.Kind != placement.Create && c.Kind != 0 || c.Kind >= placement.Spread) &&
+		c.Kind != placement.Lead {
 		return "the move was called off, because its receiver is unavailable"
 	}
 	switch c.Kind {

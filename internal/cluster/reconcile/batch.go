@@ -99,7 +99,8 @@ func (b *batch) hold(ctx context.Context) {
 	b.keep(func(l *ledGroup) bool { return missing[l.id] == 0 })
 }
 
-// ask sends each of the nodes its request, and returns their answers. A group leaves the batch if a node of its target does not answer.
+// ask sends each of the nodes its request, and returns their answers. A group leaves the batch if a node of its target
+// does not answer.
 func (b *batch) ask(ctx context.Context, nodes []ident.NodeID, requestFor func(ident.NodeID) BatchRequest) []BatchAnswer {
 	answers, errs := make([]BatchAnswer, len(nodes)), make([]error, len(nodes))
 	_ = b.Exec.Each(len(nodes), len(nodes), func(i int) error {

@@ -99,8 +99,8 @@ func mayDrive(g *catalog.Group, here *engine.Info, self ident.NodeID) bool {
 	return slices.Contains(g.Configured(), own) && (!stays || next == own)
 }
 
-// batchMembers returns the members that a batch needs beside the one here: those of the target, and as many of those that leave as a
-// majority of the present voters takes. It returns nil if too few of them can take part.
+// batchMembers returns the members that a batch needs beside the one here: those of the target, and as many of those
+// that leave as a majority of the present voters takes. It returns nil if too few of them can take part.
 func (r *Reconciler) batchMembers(g *catalog.Group) []catalog.Member {
 	lacking := len(g.Configured())/2 + 1
 	var leaving []catalog.Member

@@ -21,7 +21,8 @@ func (r *Reconciler) catalogTarget(c *catalog.Machine, s *consensus.Status) targ
 		return r.silent.note(s.Term, voter, answers, r.Exec.Now()) > limits.StuckAfter
 	})
 	cannotStore := func(m consensus.Member) bool { return r.Health.DiskFull(ident.NodeID(m.Node)) }
-	t.demotesActive = t.demotesActive && !slices.ContainsFunc(t.voters, cannotStore) // waiting for that one would never end
+	// Waiting for that one would never end.
+	t.demotesActive = t.demotesActive && !slices.ContainsFunc(t.voters, cannotStore)
 	return t
 }
 

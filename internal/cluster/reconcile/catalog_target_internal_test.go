@@ -152,7 +152,8 @@ func TestTheCatalogDoesNotShrinkOntoACrashedVoter(t *testing.T) {
 	if step := next(all); step.kind != stepWait {
 		t.Errorf("before gossip knows: %s", step)
 	}
-	if step := next(func(id ident.NodeID) bool { return uint64(id) != crashed.Node }); !slices.Contains(step.change.Demote, crashed.ID) {
+	isUp := func(id ident.NodeID) bool { return uint64(id) != crashed.Node }
+	if step := next(isUp); !slices.Contains(step.change.Demote, crashed.ID) {
 		t.Errorf("when gossip knows: %s", step)
 	}
 }

@@ -213,13 +213,17 @@ func (r *Reconciler) isSilent(id ident.NodeID) bool {
 	return id != r.ID && r.Health.IsGone(id) && !r.Health.Links().Vouches(id)
 }
 
-// answering returns this node and the active nodes that are not silent. Asking a silent one would hold up the planner until a timeout.
+// answering returns this node and the active nodes that are not silent. Asking a silent one would hold up the planner
+// until a timeout.
 func (r *Reconciler) answering() []ident.NodeID {
 	return append(slices.DeleteFunc(r.Peers.Active(), r.isSilent), r.ID)
 }
 
-// lag asks the leaders of groups how far behind their new members are, and on which nodes. Leaders that do not answer are left out.
-func (r *Reconciler) lag(ctx context.Context, c *catalog.Machine, groups []ident.GroupID) (map[ident.GroupID]uint64, map[ident.GroupID][]ident.NodeID) {
+// lag asks the leaders of groups how far behind their new members are, and on which nodes. Leaders that do not answer
+// are left out.
+func (r *Reconciler) lag(
+	ctx context.Context, c *catalog.Machine, groups []ident.GroupID,
+) (map[ident.GroupID]uint64, map[ident.GroupID][]ident.NodeID) {
 	if len(groups) == 0 {
 		return nil, nil
 	}

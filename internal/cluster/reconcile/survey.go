@@ -42,11 +42,12 @@ func (r *Reconciler) copying(ctx context.Context, c *catalog.Machine, groups []i
 	}
 	limits, _ := planner.FromSettings(c.Settings(), r.Limits)
 	sends, receives := make(map[ident.NodeID]bool), make(map[ident.NodeID]bool)
-	askAll(ctx, r, r.answering(), rpc.EncodeRequest(rpc.OpCopying, limits.InspectEvery()), func(from ident.NodeID, copies []traffic.Copy) {
-		for _, one := range copies {
-			sends[from], receives[one.To] = true, true
-		}
-	})
+	askAll(ctx, r, r.answering(), rpc.EncodeRequest(rpc.OpCopying, limits.InspectEvery()),
+		func(from ident.NodeID, copies []traffic.Copy) {
+			for _, one := range copies {
+				sends[from], receives[one.To] = true, true
+			}
+		})
 	copying := make(map[ident.GroupID]bool)
 	for _, id := range groups {
 		if g, ok := c.GroupByID(id); ok {

@@ -18,14 +18,16 @@ import (
 const (
 	// handoverPause is the time between two looks at what a stopping node still leads.
 	handoverPause = 5 * time.Millisecond
-	// sleepingTransfers is how many transfers may be in flight when that of a sleeping group starts. More would delay the busy groups.
+	// sleepingTransfers is how many transfers may be in flight when that of a sleeping group starts. More would delay the
+	// busy groups.
 	sleepingTransfers = 256
 	// lastTransfersTimeout limits the wait at the end of KeepTransferring.
 	lastTransfersTimeout = 250 * time.Millisecond
 )
 
-// TransferAll spreads the leaderships of this node over its peers. Callers then wait for a transfer, and not for an election, when the
-// node closes. It repeats failed transfers, and returns when nothing is led here that another node could lead, or the time is over.
+// TransferAll spreads the leaderships of this node over its peers. Callers then wait for a transfer, and not for an
+// election, when the node closes. It repeats failed transfers, and returns when nothing is led here that another node
+// could lead, or the time is over.
 func (r *Reconciler) TransferAll(within time.Duration) {
 	if r.Exec.Err() != nil {
 		return
@@ -37,8 +39,8 @@ func (r *Reconciler) TransferAll(within time.Duration) {
 	}
 }
 
-// KeepTransferring hands over the groups that wake up, begin or elect this node after TransferAll, also once Config.Exec has ended.
-// Call finish just before the host is closed. It waits briefly for the last transfers.
+// KeepTransferring hands over the groups that wake up, begin or elect this node after TransferAll, also once
+// Config.Exec has ended. Call finish just before the host is closed. It waits briefly for the last transfers.
 func (r *Reconciler) KeepTransferring() (finish func()) {
 	if r.Exec.Err() != nil {
 		return func() {}
@@ -48,7 +50,8 @@ func (r *Reconciler) KeepTransferring() (finish func()) {
 	done := make(chan struct{})
 	r.Exec.Go(func() {
 		defer close(done)
-		for h := r.newHandover(nil); scheduler.Sleep(ctx, r.Exec, handoverPause) == nil && (h.pass(ctx) || !finishing.Load()); {
+		for h := r.newHandover(nil); scheduler.Sleep(ctx, r.Exec, handoverPause) == nil &&
+			(h.pass(ctx) || !finishing.Load()); {
 		}
 	})
 	return func() {
@@ -76,7 +79,8 @@ type handover struct {
 func (r *Reconciler) newHandover(sleeping []engine.Info) *handover {
 	return &handover{
 		Reconciler: r, sleeping: sleeping,
-		given: make(map[ident.NodeID]int), tried: make(map[ident.GroupID]ident.NodeID), inFlight: make(map[ident.GroupID]bool),
+		given: make(map[ident.NodeID]int), tried: make(map[ident.GroupID]ident.NodeID),
+		inFlight: make(map[ident.GroupID]bool),
 	}
 }
 
@@ -94,7 +98,8 @@ func (h *handover) pass(ctx context.Context) (again bool) {
 	return again || len(inFlight)+len(h.sleeping) > 0
 }
 
-// transfer starts the transfer of a group if a voter is ready for it. It returns false if waiting for the group is pointless.
+// transfer starts the transfer of a group if a voter is ready for it. It returns false if waiting for the group is
+// pointless.
 func (h *handover) transfer(ctx context.Context, info *engine.Info) bool {
 	g := info.Group
 	status, err := h.Directory.Status(ctx, g)
@@ -121,8 +126,8 @@ func (h *handover) transfer(ctx context.Context, info *engine.Info) bool {
 	return len(voters) > 0
 }
 
-// choose returns the node of a voter that has caught up, or 0. It avoids a node that has just failed to take over, and then one that
-// would soon hand over again. Among equals, it takes the node that has got the fewest groups.
+// choose returns the node of a voter that has caught up, or 0. It avoids a node that has just failed to take over, and
+// then one that would soon hand over again. Among equals, it takes the node that has got the fewest groups.
 func (h *handover) choose(info *engine.Info, s *consensus.Status, voters []consensus.Member) (best ident.NodeID) {
 	var bestRank []int
 	for _, v := range voters {

@@ -167,7 +167,8 @@ func (r *Report) Elects() ident.NodeID {
 }
 
 // KnowsProgress reports whether Applied and Lag of one of the report's members are meaningful. Only a leader tracks the
-// others, and when it falls asleep, it only remembers which of them lack entries. heard says whether the member's node is up.
+// others, and when it falls asleep, it only remembers which of them lack entries. heard says whether the member's node
+// is up.
 func (r *Report) KnowsProgress(m Member, heard bool) bool {
 	leads := slices.ContainsFunc(r.Members, func(x Member) bool { return x.ID == r.Member && x.Node == r.Leader })
 	switch {

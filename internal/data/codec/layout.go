@@ -54,7 +54,9 @@ func New(t reflect.Type, state bool) (*Codec, error) {
 	if err == nil {
 		l.name("")
 	}
-	return &Codec{typ: t, layout: l, foreign: b.foreign, lends: b.lends, lossy: b.lossy || b.lends, flat: !b.deep, strings: l.strings()}, err
+	return &Codec{
+		typ: t, layout: l, foreign: b.foreign, lends: b.lends, lossy: b.lossy || b.lends, flat: !b.deep, strings: l.strings(),
+	}, err
 }
 
 type builder struct {

@@ -10,7 +10,8 @@ type Difference struct {
 	// Entries counts the index entries and stream items that the edit would write or remove. EntryBytes is the size of their keys, and of the
 	// items that they may push out of their streams.
 	Entries, EntryBytes int
-	// Result encodes the row or state as the edit would store it, until the next row is compared. It is nil if the edit stores nothing.
+	// Result encodes the row or state as the edit would store it, until the next row is compared. It is nil if the edit
+	// stores nothing.
 	Result func() ([]byte, error)
 }
 

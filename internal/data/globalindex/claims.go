@@ -18,8 +18,8 @@ type Claim struct {
 	Transaction [16]byte // whose step the command is, or zero
 	// Unrecorded says that only this build has the index, as far as the object knows. Unchecked says that the object has not indexed all its rows yet.
 	Unrecorded, Unchecked bool
-	// Moves says that the key comes from another object of the transaction. The claim is granted beside that object's entry,
-	// and the coordinator confirms that the object gives up the key.
+	// Moves says that the key comes from another object of the transaction. The claim is granted beside that object's
+	// entry, and the coordinator confirms that the object gives up the key.
 	Moves bool
 	// Vacant says that the command has failed, so the key is not claimed. Its error only relies on the key being free.
 	Vacant bool
@@ -32,7 +32,8 @@ type Claims struct {
 	Life         uint64
 	Policy       Version // that the object follows
 	Keys         []Claim
-	// Relied are keys that commands have only observed. Once the others are granted, these must be taken or Vacant, all at one moment.
+	// Relied are keys that commands have only observed. Once the others are granted, these must be taken or Vacant, all at
+	// one moment.
 	Relied []Claim
 	// Doubtful says that the object may never get some of the keys, because a command has failed or a transaction is undecided.
 	Doubtful bool
@@ -46,7 +47,8 @@ type Verdicts struct {
 	Owners  map[Key]string // of the keys that are taken
 	// Old says that some verdicts may be older than the commands, so each one that a command meets must be confirmed.
 	Old bool
-	// Await is set if a key is contended. It calls done, from any goroutine, when the other writes have ended or have taken too long.
+	// Await is set if a key is contended. It calls done, from any goroutine, when the other writes have ended or have
+	// taken too long.
 	Await func(done func(ended bool))
 	// Again asks for another evaluation even if nothing was refused.
 	Again bool
@@ -72,8 +74,8 @@ func (v *Verdicts) RefuseFor(owner string, k Key, err error) {
 	v.Refuse(k, err)
 }
 
-// Recalled returns the verdicts with which a command that has waited runs again, or nil. One that searches for a free key then
-// need not try all taken keys again, one after another.
+// Recalled returns the verdicts with which a command that has waited runs again, or nil. One that searches for a free
+// key then need not try all taken keys again, one after another.
 func (v *Verdicts) Recalled() *Verdicts {
 	old := &Verdicts{Old: true}
 	for k, owner := range v.Owners {
@@ -96,7 +98,8 @@ func (v *Verdicts) Of(c *Claim) error {
 	switch twice, isTwice := err.(*takenTwice); {
 	case err == nil && v.Exhausted:
 		return Unavailable(c.Index, "commands have tried too many keys that are taken")
-	case c.Moves && (!IsUnavailable(err) || errors.Is(err, ErrContended)): // the verdict is on the claim of another command
+	case c.Moves && (!IsUnavailable(err) || errors.Is(err, ErrContended)):
+		// The verdict is on the claim of another command.
 		return nil
 	case isTwice && twice.transaction != c.Transaction: // that transaction may fail, and leave the key free
 		return ErrContended

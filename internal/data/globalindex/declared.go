@@ -134,9 +134,12 @@ func (s Shape) source() string {
 	return s.Table
 }
 
-// ErrNoKeys returns the error of a build that cannot index existing rows. It makes the leader hand over to a build that can.
+// ErrNoKeys returns the error of a build that cannot index existing rows. It makes the leader hand over to a build that
+// can.
 func (s Shape) ErrNoKeys() error {
-	return tables.Lacks(s.source(), s.mark(), fmt.Sprintf("global index %q: the build of the object's leader lacks it, or computes other keys: finish the deploy", s.Name))
+	return tables.Lacks(s.source(), s.mark(),
+		fmt.Sprintf("global index %q: the build of the object's leader lacks it, or computes other keys: finish the deploy",
+			s.Name))
 }
 
 // ErrLacking returns the error of a build that cannot change the rows of a unique index. It makes the leader hand over to a build that can.

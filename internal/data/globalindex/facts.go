@@ -24,7 +24,8 @@ type IndexUses struct {
 // UsesFormat is the format of typedef.TrialAnswer.Keys.
 var UsesFormat = typedef.NewFormat[[]IndexUses]()
 
-// Facts are what a transaction has observed and cannot lock. They describe the fleet before the transaction's own changes.
+// Facts are what a transaction has observed and cannot lock. They describe the fleet before the transaction's own
+// changes.
 type Facts struct {
 	Indexes []IndexFacts `msgpack:"i,omitempty"`
 	Absent  []string     `msgpack:"a,omitempty"` // names that have no object
@@ -47,7 +48,8 @@ type IndexFacts struct {
 // A KeyFact says which objects have a key.
 type KeyFact struct {
 	Key string `msgpack:"k"`
-	// Owners is sorted, and has several names only if the index has duplicates. An object that Read.Prefix hides is Hidden.
+	// Owners is sorted, and has several names only if the index has duplicates. An object that Read.Prefix hides is
+	// Hidden.
 	Owners []string `msgpack:"o,omitempty"`
 	// MovesTo is set by a coordinator. The transaction's locks must then free the key in all other owners.
 	MovesTo string `msgpack:"m,omitempty"`
@@ -71,7 +73,8 @@ func (f *Facts) Add(typeName string, shape Shape, fact KeyFact) {
 func (f *Facts) Alike(owners, others []string) bool {
 	isStranger := func(name string) bool { return name != Hidden && !slices.Contains(f.Called, name) }
 	known := func(names []string) []string { return slices.DeleteFunc(slices.Clone(names), isStranger) }
-	return slices.ContainsFunc(owners, isStranger) == slices.ContainsFunc(others, isStranger) && slices.Equal(known(owners), known(others))
+	return slices.ContainsFunc(owners, isStranger) == slices.ContainsFunc(others, isStranger) &&
+		slices.Equal(known(owners), known(others))
 }
 
 // Count returns the number of facts.

@@ -93,8 +93,8 @@ func (s *Source[R]) decodeByName(stored []byte) (R, error) {
 	return row, err
 }
 
-// fingerprintOf is Fingerprint for the made-up rows of a version, as decode reads them. A migration may well reject such
-// a row. That says nothing about the keys, so the same row of the current version takes its place.
+// fingerprintOf is Fingerprint for the made-up rows of a version, as decode reads them. A migration may well reject
+// such a row. That says nothing about the keys, so the same row of the current version takes its place.
 func (s *Source[R]) fingerprintOf(version int, decode func([]byte) (R, error), keysOf func(R) tables.KeySet) []byte {
 	return hashKeys(func(n int) tables.KeySet {
 		row, ok := s.sample(version, n, decode)
@@ -130,7 +130,8 @@ func fingerprintsByName[R any](former map[string]string, keysOf func(R) tables.K
 			next := maps.Clone(choice)
 			maps.DeleteFunc(next, func(_, today string) bool { return today == former[first] })
 			next[first] = former[first]
-			if former[first] == "" || lastName(first) == lastName(former[first]) || maps.Equal(next, choice) || len(all) == maxFingerprints {
+			if former[first] == "" || lastName(first) == lastName(former[first]) || maps.Equal(next, choice) ||
+				len(all) == maxFingerprints {
 				continue
 			}
 			fingerprint := Fingerprint(next, keysOf)

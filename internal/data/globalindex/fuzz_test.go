@@ -56,7 +56,9 @@ func FuzzResume(f *testing.F) {
 
 // The keeper changes this setting by comparing its text, and release 6 must not take it for an index.
 func FuzzReadWritten(f *testing.F) {
-	f.Add(Written{"1-ab", RowForm{Version: 3, ReadBy: 2, Former: map[string]string{"Mail": "Email", "Draft": ""}}}.Setting())
+	f.Add(Written{"1-ab", RowForm{
+		Version: 3, ReadBy: 2, Former: map[string]string{"Mail": "Email", "Draft": ""},
+	}}.Setting())
 	f.Add(writtenFormat + "{")
 	f.Fuzz(func(t *testing.T, setting string) {
 		w, _ := readWritten(setting)

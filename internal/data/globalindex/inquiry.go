@@ -23,8 +23,8 @@ type Probe struct {
 	Shape  Shape   `msgpack:"s"`
 	Places []Place `msgpack:"p"`
 	Rows   bool    `msgpack:"r,omitempty"` // the answer has the rows themselves
-	// Pending asks which writes are about to take or free the keys. Passes says that the query waits for none of them. Release 6
-	// ignores both.
+	// Pending asks which writes are about to take or free the keys. Passes says that the query waits for none of them.
+	// Release 6 ignores both.
 	Pending bool `msgpack:"w,omitempty"`
 	Passes  bool `msgpack:"a,omitempty"`
 }

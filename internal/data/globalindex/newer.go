@@ -8,7 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
-// A read returns rows as they are stored. During a deploy and after a rollback, their writer may be newer than the reader.
+// A read returns rows as they are stored. During a deploy and after a rollback, their writer may be newer than the
+// reader.
 
 // A RowForm tells older builds how to read the rows that a build writes. Release 6 publishes the zero value.
 type RowForm struct {
@@ -18,7 +19,8 @@ type RowForm struct {
 	Former map[string]string `json:"former,omitempty" msgpack:"f"` // see codec.Codec.Former
 }
 
-// With returns the form that covers the rows of another build too. Builds keep their renames, so the newest has all of them.
+// With returns the form that covers the rows of another build too. Builds keep their renames, so the newest has all of
+// them.
 func (f RowForm) With(other RowForm) RowForm {
 	f.Version, f.ReadBy = max(f.Version, other.Version), max(f.ReadBy, other.ReadBy)
 	for path := range other.Former {

@@ -31,8 +31,8 @@ const (
 	CatchUp
 	// Describe returns the Written of the index with the name in Shape. Release 6 rejects it.
 	Describe
-	// Owners finds the objects that have the keys of some Facts. Only Confirm makes its answer certain. It is refused as invalid
-	// without feature.TrackedKeys.
+	// Owners finds the objects that have the keys of some Facts. Only Confirm makes its answer certain. It is refused as
+	// invalid without feature.TrackedKeys.
 	Owners
 	// Confirm checks that there is one moment during the read at which all Facts are true.
 	Confirm
@@ -98,8 +98,8 @@ type Hit struct {
 	Value []byte `msgpack:"v"`
 }
 
-// The formats of reads. Misses are what the coordinator of a transaction function must confirm: one read with Facts, or from
-// callers of release 6 the lookups that have found nothing.
+// The formats of reads. Misses are what the coordinator of a transaction function must confirm: one read with Facts, or
+// from callers of release 6 the lookups that have found nothing.
 var (
 	readFormat   = typedef.NewFormat[Read]()
 	ResultFormat = typedef.NewFormat[Result]()
@@ -131,8 +131,10 @@ func DecodeRead(query []byte) (*Read, error) {
 // Check returns an error for a read that is past a limit, or that no program makes.
 func (r *Read) Check() error {
 	switch {
-	case (r.Verb == Owners || r.Verb == Confirm) && r.Facts != nil && r.Facts.fit() && (r.Verb == Confirm || r.Facts.Count() <= MaxOwners):
-	case r.Verb > Describe, r.Facts != nil, r.Verb == Lookup && !r.Shape.Unique, (r.Verb == Page || r.Verb == CatchUp) && r.Span == nil, len(r.Skip) > typedef.MaxGroups:
+	case (r.Verb == Owners || r.Verb == Confirm) && r.Facts != nil && r.Facts.fit() &&
+		(r.Verb == Confirm || r.Facts.Count() <= MaxOwners):
+	case r.Verb > Describe, r.Facts != nil, r.Verb == Lookup && !r.Shape.Unique, (r.Verb == Page || r.Verb == CatchUp) &&
+		r.Span == nil, len(r.Skip) > typedef.MaxGroups:
 		return fmt.Errorf("%w: this is not a read of a global index", tables.ErrInvalid)
 	case r.Verb == Page && r.Span.Limit < 1:
 		return fmt.Errorf("global index %q: %w: a page of %d rows: ask for at least one", r.Shape.Name, tables.ErrInvalid, r.Span.Limit)

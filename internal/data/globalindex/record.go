@@ -59,7 +59,8 @@ type Layout struct {
 	Cursor string `json:"cursor,omitempty"` // the last object that is indexed
 	Done   int    `json:"done,omitempty"`
 	Total  int    `json:"total,omitempty"`
-	Waits  string `json:"waits,omitempty"` // the last failure. A Ready layout has one while restored objects cannot be indexed
+	// The last failure. A Ready layout has one while restored objects cannot be indexed.
+	Waits string `json:"waits,omitempty"`
 }
 
 // A Stage says how far a layout is. It only moves forward.
@@ -132,7 +133,10 @@ type Records struct {
 
 // ReadRecords returns the indexes among the settings of a catalog.
 func ReadRecords(catalog ident.GroupID, settings map[string]string) *Records {
-	r := &Records{policies: make(map[string]*Policy), written: make(map[string]Written), none: NewPolicy(Version{Catalog: catalog}, nil)}
+	r := &Records{
+		policies: make(map[string]*Policy), written: make(map[string]Written),
+		none: NewPolicy(Version{Catalog: catalog}, nil),
+	}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if x := new(Index); strings.HasPrefix(key, settingPrefix) && json.Unmarshal([]byte(settings[key]), x) == nil {
 			r.All = append(r.All, x)

@@ -38,8 +38,8 @@ type UniqueKey struct {
 	Index   string `json:"index"`
 	Key     string `json:"key"` // as text, with strings in quotes
 	Encoded []byte `json:"-"`
-	// Taken says that a stored row has the key, which may be the same row. Owner is its object, and OwnerRow is as in Comparison.Keys. Both are empty if
-	// the caller may not see that object.
+	// Taken says that a stored row has the key, which may be the same row. Owner is its object, and OwnerRow is as in
+	// Comparison.Keys. Both are empty if the caller may not see that object.
 	Taken    bool   `json:"taken,omitempty"`
 	Owner    string `json:"owner,omitempty"`
 	OwnerRow []byte `json:"owner_row,omitempty"`

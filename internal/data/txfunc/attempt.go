@@ -93,7 +93,8 @@ func (a *Attempt) call(ctx context.Context, to Object, query bool, body []byte) 
 		return answer, err
 	case err != nil && !missing:
 		return answer, err
-	case missing, answer.Status == typedef.Conflicted, o.absent && !answer.Absent && len(o.steps) == 0, a.holds[to.Name].absent && answer.Ticket != 0 && !answer.Absent:
+	case missing, answer.Status == typedef.Conflicted, o.absent && !answer.Absent &&
+		len(o.steps) == 0, a.holds[to.Name].absent && answer.Ticket != 0 && !answer.Absent:
 		a.conflict = &Conflict{to.Name}
 		return typedef.TrialAnswer{}, a.conflict
 	}
@@ -112,7 +113,8 @@ const shortFrom, shortFromIfBusy = 2, 64
 func (a *Attempt) try(ctx context.Context, to Object, o *object, steps typedef.Steps) (typedef.TrialAnswer, error) {
 	earlier, holding := len(o.steps), a.holdsAfter(to.Name)
 	if o.ticket != 0 && (earlier >= shortFromIfBusy || earlier >= shortFrom && !o.busy) {
-		answer, err := a.function.Fleet.Try(ctx, to, typedef.Trial{Steps: steps[earlier:], Ticket: o.ticket, Short: true, Holding: holding})
+		answer, err := a.function.Fleet.Try(ctx, to,
+			typedef.Trial{Steps: steps[earlier:], Ticket: o.ticket, Short: true, Holding: holding})
 		if answer.Status != typedef.Forgotten {
 			return answer, err
 		}

@@ -41,7 +41,9 @@ func (a *Attempt) commit(value []byte) error {
 		reads = []globalindex.Read{*new(facts).Read(globalindex.Confirm)}
 	}
 	if len(reads) > 0 {
-		steps = append(steps, typedef.Step{Group: globalindex.Reserved, Query: true, Role: typedef.Absent, Value: globalindex.MissesFormat.Append(nil, reads)})
+		steps = append(steps, typedef.Step{
+			Group: globalindex.Reserved, Query: true, Role: typedef.Absent, Value: globalindex.MissesFormat.Append(nil, reads),
+		})
 	}
 	a.release(func(name string) bool { return !locked[name] })
 	_, err := a.function.Fleet.Transact(a.ctx, steps)
@@ -72,8 +74,8 @@ const maxPasses = 3
 // check returns nil if there was a moment at which all calls would have given their answers. It takes no locks.
 //
 // An object's record covers the time from its last answer until now. So if all records are still valid, that moment is the beginning of the pass.
-// The first object of a pass needs no record, because to give the same answers at that moment is enough. Keys and absent objects have none,
-// so if there are any, their confirmation comes first and fixes the moment.
+// The first object of a pass needs no record, because to give the same answers at that moment is enough. Keys and
+// absent objects have none, so if there are any, their confirmation comes first and fixes the moment.
 func (a *Attempt) check() error {
 	var absent []*object
 	for _, name := range slices.Sorted(maps.Keys(a.objects)) {
@@ -102,8 +104,9 @@ func (a *Attempt) check() error {
 	}
 }
 
-// presentByLastCall returns the objects that exist, in the order of their last calls. A leader keeps a checked record in proportion to
-// its age. In this order, every record is about one pass old when it is checked, so it lasts until the next pass.
+// presentByLastCall returns the objects that exist, in the order of their last calls. A leader keeps a checked record
+// in proportion to its age. In this order, every record is about one pass old when it is checked, so it lasts until the
+// next pass.
 func (a *Attempt) presentByLastCall() (present []*object) {
 	for i := len(a.steps) - 1; i >= 0; i-- {
 		if o := a.objects[a.steps[i].Group]; !o.absent && !slices.Contains(present, o) {
@@ -138,7 +141,8 @@ func (a *Attempt) checkFacts(absent []*object) (some bool, err error) {
 	return true, err
 }
 
-// checkInOrder returns an object that has changed, but still gives the same answers. The first one may do so unless the moment is fixed.
+// checkInOrder returns an object that has changed, but still gives the same answers. The first one may do so unless the
+// moment is fixed.
 func (a *Attempt) checkInOrder(objects []*object, fixed bool) (changed *object, err error) {
 	for i, o := range objects {
 		answer, err := a.function.Fleet.Try(a.ctx, o.Object, typedef.Trial{Mode: typedef.Check, Steps: o.steps, Ticket: o.ticket})

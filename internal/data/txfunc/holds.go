@@ -11,8 +11,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
-// A hold keeps other calls from changing an object until the attempt commits, see typedef.HoldTime. It only helps the function to finish:
-// the commit validates the calls in any case. Like any transaction, an attempt waits for an object only while it holds none of a later name.
+// A hold keeps other calls from changing an object until the attempt commits, see typedef.HoldTime. It only helps the
+// function to finish: the commit validates the calls in any case. Like any transaction, an attempt waits for an object
+// only while it holds none of a later name.
 type hold struct {
 	id         []byte // nil if the object could not be held
 	since      int64  // the fleet's time when it was taken or renewed
@@ -62,8 +63,8 @@ func (a *Attempt) holdPlanned() {
 // renewAfter is how much of a hold's time passes before the attempt renews it.
 const renewAfter = typedef.HoldTime / 4
 
-// progress is called with the time of each answer, or 0. It renews the holds if one of them is due. So a caller that has stopped loses
-// its holds, and one that keeps calling does not.
+// progress is called with the time of each answer, or 0. It renews the holds if one of them is due. So a caller that
+// has stopped loses its holds, and one that keeps calling does not.
 func (a *Attempt) progress(now int64) {
 	if len(a.holds) == 0 || now == 0 {
 		return
@@ -93,19 +94,21 @@ func (a *Attempt) progress(now int64) {
 	}
 }
 
-// retake takes the holds again that have ended while the attempt was waiting for later ones. It must not wait, so it returns false if
-// another transaction has one of the objects.
+// retake takes the holds again that have ended while the attempt was waiting for later ones. It must not wait, so it
+// returns false if another transaction has one of the objects.
 func (a *Attempt) retake() bool {
 	for _, name := range slices.Sorted(maps.Keys(a.holds)) {
 		h := a.holds[name]
-		if h.id != nil && h.renewal == typedef.HoldLost && !a.hold(a.ctx, Object{Name: name, Type: h.typeName}, typedef.HoldIfFree) {
+		if h.id != nil && h.renewal == typedef.HoldLost &&
+			!a.hold(a.ctx, Object{Name: name, Type: h.typeName}, typedef.HoldIfFree) {
 			return false
 		}
 	}
 	return true
 }
 
-// holdCreated holds the objects that a commit will create, if it would otherwise wait for them against the order of names.
+// holdCreated holds the objects that a commit will create, if it would otherwise wait for them against the order of
+// names.
 func (a *Attempt) holdCreated(steps typedef.Steps) error {
 	for i := 0; a.holding && a.tracking == tracked && i < len(steps); i++ {
 		o := Object{Name: steps[i].Group, Type: steps[i].Type}

@@ -6,8 +6,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
-// keyView is what an attempt knows about unique keys: who had each one before the attempt, and what its own calls have changed.
-// It keeps the order in which the keys were first used, so that a simulated run repeats exactly.
+// keyView is what an attempt knows about unique keys: who had each one before the attempt, and what its own calls have
+// changed. It keeps the order in which the keys were first used, so that a simulated run repeats exactly.
 type keyView struct {
 	indexes []*uniqueIndex
 	ended   []string // the objects that the attempt has ended, which frees all their keys
@@ -116,8 +116,8 @@ func (v *keyView) facts(wanted func(*uniqueKey) bool) (facts globalindex.Facts) 
 	return facts
 }
 
-// needsFact reports whether a commit must confirm the owners of a key. The claim of a free key does that by itself, so an ordinary
-// insert needs no fact, and can be a direct transaction.
+// needsFact reports whether a commit must confirm the owners of a key. The claim of a free key does that by itself, so
+// an ordinary insert needs no fact, and can be a direct transaction.
 func (v *keyView) needsFact(k *uniqueKey) bool {
 	wasFree := len(k.owners) == 0 && !slices.ContainsFunc(k.uses, func(u ownUse) bool { return u.had })
 	return k.observed && !(wasFree && v.claimant(k) != "")

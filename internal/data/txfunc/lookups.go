@@ -12,10 +12,11 @@ import (
 // ErrIndexBehind is returned for an object that cannot answer a lookup yet.
 var ErrIndexBehind = errors.New("an object has not indexed its rows yet, or several rows have the key")
 
-// LookUp makes a globalindex.Lookup a part of the attempt. of has the type of the objects, and no name. It counts as one call.
+// LookUp makes a globalindex.Lookup a part of the attempt. of has the type of the objects, and no name. It counts as
+// one call.
 //
-// A lookup that finds a row becomes a query of that row's object, so the commit validates it like any other call. One that finds
-// nothing becomes a fact.
+// A lookup that finds a row becomes a query of that row's object, so the commit validates it like any other call. One
+// that finds nothing becomes a fact.
 func (a *Attempt) LookUp(ctx context.Context, of Object, read globalindex.Read) ([]globalindex.Hit, error) {
 	if err := a.mu.LockWithin(ctx); err != nil {
 		return nil, &GaveUp{Object: globalindex.Reserved, Err: err}
@@ -51,7 +52,8 @@ func (a *Attempt) LookUp(ctx context.Context, of Object, read globalindex.Read) 
 		}
 		return hits, err
 	}
-	// The owners were asked at slightly different times, so the key may only have moved. A lookup fails if it has duplicates.
+	// The owners were asked at slightly different times, so the key may only have moved. A lookup fails if it has
+	// duplicates.
 	if _, err := a.function.Fleet.ReadIndex(ctx, &read); err != nil {
 		return nil, err
 	}

@@ -30,7 +30,8 @@ type Fleet interface {
 	Try(context.Context, Object, typedef.Trial) (typedef.TrialAnswer, error)
 	// ReadIndex reads a global index outside of the transaction. An index that is not ready is an error.
 	ReadIndex(context.Context, *globalindex.Read) (globalindex.Result, error)
-	// Transact commits steps, or manages holds. The error is a *Conflict if the function must run again. That of a commit can be a *Gone.
+	// Transact commits steps, or manages holds. The error is a *Conflict if the function must run again. That of a commit
+	// can be a *Gone.
 	Transact(context.Context, typedef.Steps) (results [][]byte, err error)
 }
 
@@ -51,7 +52,8 @@ func (g *Gone) Error() string { return g.Err.Error() }
 type Key struct {
 	Object
 	Text string
-	// Listed replaces Text if the function stands in for listed steps, whose key the Fleet adds to the commit. See typedef.Concludes.
+	// Listed replaces Text if the function stands in for listed steps, whose key the Fleet adds to the commit. See
+	// typedef.Concludes.
 	Listed string
 }
 
@@ -92,8 +94,9 @@ type claim struct {
 type absence uint8
 
 const (
-	quiet        absence = iota + 1 // it has caused no conflict, so a request for a hold would only take time
-	comesAndGoes                    // it has appeared while the function held its objects, so the hold creates it for a while
+	quiet absence = iota + 1 // it has caused no conflict, so a request for a hold would only take time
+	// It has appeared while the function held its objects, so the hold creates it for a while.
+	comesAndGoes
 )
 
 // GaveUp is the error of a function that could not go on, and has applied nothing.

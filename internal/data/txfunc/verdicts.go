@@ -10,8 +10,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
-// A leader tries a call as if all keys were free, and reports which ones it has used. The attempt finds their owners. If another object
-// has one, the attempt tries the call again with that key refused.
+// A leader tries a call as if all keys were free, and reports which ones it has used. The attempt finds their owners.
+// If another object has one, the attempt tries the call again with that key refused.
 
 // tracking says whether the fleet has feature.TrackedKeys. The first answer of an attempt decides.
 type tracking uint8
@@ -30,11 +30,14 @@ func (a *Attempt) isRefusedByRelease6(err error) bool {
 // ErrTooManyTaken is the error of a call that keeps trying keys that are taken.
 var ErrTooManyTaken = errors.New("the command has tried too many keys that are taken")
 
-// maxVerdictRounds limits the trials of one call. A command that looks for a free key needs one for each key that is taken.
+// maxVerdictRounds limits the trials of one call. A command that looks for a free key needs one for each key that is
+// taken.
 const maxVerdictRounds = 200
 
 // tryWithKeys tries the last of an object's steps until it is refused exactly the keys that other objects have.
-func (a *Attempt) tryWithKeys(ctx context.Context, to Object, o *object, steps typedef.Steps) (typedef.TrialAnswer, error) {
+func (a *Attempt) tryWithKeys(
+	ctx context.Context, to Object, o *object, steps typedef.Steps,
+) (typedef.TrialAnswer, error) {
 	step := &steps[len(steps)-1]
 	step.Tracked = a.tracking != untracked
 	for range maxVerdictRounds {
@@ -70,7 +73,9 @@ func (a *Attempt) tryWithKeys(ctx context.Context, to Object, o *object, steps t
 }
 
 // newlyTaken returns the keys that a call was given although other objects have them.
-func (a *Attempt) newlyTaken(ctx context.Context, to Object, uses []globalindex.IndexUses) (taken []globalindex.Key, err error) {
+func (a *Attempt) newlyTaken(
+	ctx context.Context, to Object, uses []globalindex.IndexUses,
+) (taken []globalindex.Key, err error) {
 	for _, in := range uses {
 		x := a.keys.index(to.Type, in.Shape)
 		var given []*uniqueKey
@@ -96,7 +101,9 @@ func (a *Attempt) newlyTaken(ctx context.Context, to Object, uses []globalindex.
 
 // findOwners asks an index about keys. A key keeps its first answer, so that all calls of the attempt agree.
 func (a *Attempt) findOwners(ctx context.Context, x *uniqueIndex, keys []*uniqueKey, forLookup bool) error {
-	in := globalindex.IndexFacts{Type: x.typeName, Shape: x.shape, Ready: forLookup, Keys: make([]globalindex.KeyFact, len(keys))}
+	in := globalindex.IndexFacts{
+		Type: x.typeName, Shape: x.shape, Ready: forLookup, Keys: make([]globalindex.KeyFact, len(keys)),
+	}
 	for i, k := range keys {
 		in.Keys[i].Key = k.key
 	}
@@ -116,7 +123,9 @@ func (a *Attempt) findOwners(ctx context.Context, x *uniqueIndex, keys []*unique
 
 var errBadSurvey = errors.New("the answer of a global index cannot be read")
 
-func (a *Attempt) survey(ctx context.Context, verb globalindex.Verb, facts globalindex.Facts) (*globalindex.Survey, error) {
+func (a *Attempt) survey(
+	ctx context.Context, verb globalindex.Verb, facts globalindex.Facts,
+) (*globalindex.Survey, error) {
 	facts.Waits = !a.holdsAfter("")
 	result, err := a.function.Fleet.ReadIndex(ctx, facts.Read(verb))
 	if err == nil && (result.Survey == nil || verb == globalindex.Owners && len(result.Survey.Owners) != facts.Count()) {
@@ -125,8 +134,8 @@ func (a *Attempt) survey(ctx context.Context, verb globalindex.Verb, facts globa
 	return result.Survey, err
 }
 
-// awaitKeys waits for the transactions that are about to change the keys of an attempt that is over. The next attempt cannot do that
-// once it holds objects.
+// awaitKeys waits for the transactions that are about to change the keys of an attempt that is over. The next attempt
+// cannot do that once it holds objects.
 func (a *Attempt) awaitKeys() {
 	for _, x := range a.keys.indexes {
 		for some := range slices.Chunk(x.keys, globalindex.MaxOwners) {

@@ -41,7 +41,8 @@ type Step struct {
 	Refused []IndexKey `msgpack:"d,omitempty"` // the keys for which the step gets ErrDuplicate
 	Moves   []IndexKey `msgpack:"m,omitempty"` // in a group's first step: the keys that it gets from other groups
 
-	// Groups names the transaction's groups. The coordinator sets it in the first listed step of a prepare, which has no others.
+	// Groups names the transaction's groups. The coordinator sets it in the first listed step of a prepare, which has no
+	// others.
 	Groups []string `msgpack:"n,omitempty"`
 }
 

@@ -37,8 +37,8 @@ const (
 	// HoldNewIfFree is HoldNew, but fails with a Conflict instead of waiting.
 	HoldNewIfFree
 
-	// Concludes marks a function that stands in for listed steps with an idempotency key. Its Value is their encoded Outcome,
-	// and its Seen the hash of their encoding. It is the last step of the first group.
+	// Concludes marks a function that stands in for listed steps with an idempotency key. Its Value is their encoded
+	// Outcome, and its Seen the hash of their encoding. It is the last step of the first group.
 	Concludes
 	roles
 )
@@ -55,8 +55,8 @@ func (r Role) CreatesObject() bool { return r == HoldNew || r == HoldNewIfFree }
 // Waits reports whether a hold waits for a busy object.
 func (r Role) Waits() bool { return r == Hold || r == HoldNew }
 
-// A hold lasts for HoldTime after it was taken or renewed, and for MaxHoldTime in total. That is well below the time after
-// which a waiting transaction is aborted. Safety depends on neither.
+// A hold lasts for HoldTime after it was taken or renewed, and for MaxHoldTime in total. That is well below the time
+// after which a waiting transaction is aborted. Safety depends on neither.
 const (
 	HoldTime    = time.Second
 	MaxHoldTime = 5 * time.Second
@@ -190,7 +190,8 @@ type TrialAnswer struct {
 
 	Time int64 `msgpack:"t,omitempty"` // of the answer, in ns since 1970; 0 from release 6
 
-	// Tracked confirms Step.Tracked. Without it, the leader has checked the step's keys itself, and the next fields are empty.
+	// Tracked confirms Step.Tracked. Without it, the leader has checked the step's keys itself, and the next fields are
+	// empty.
 	Tracked bool   `msgpack:"k,omitempty"`
 	Keys    []byte `msgpack:"y,omitempty"` // in globalindex.UsesFormat, if the step has used any
 	Ended   bool   `msgpack:"e,omitempty"` // the steps have ended the object

@@ -17,7 +17,10 @@ func (n *Node) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, e
 		if t == nil {
 			return nil, n.unknownType(e.Table.Type)
 		}
-		editor := dataedit.Editor{Caller: n.Caller, Type: t, Token: httpapi.TokenOf(ctx), Each: r.Exec.Each, Compare: n.Scanner().Compare, Indexes: n.UniqueKeys()}
+		editor := dataedit.Editor{
+			Caller: n.Caller, Type: t, Token: httpapi.TokenOf(ctx), Each: r.Exec.Each, Compare: n.Scanner().Compare,
+			Indexes: n.UniqueKeys(),
+		}
 		return editor.Edit(ctx, e)
 	})
 }

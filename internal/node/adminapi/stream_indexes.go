@@ -26,7 +26,8 @@ func acceptMisses(s *typedef.Step, rights httpapi.Rights) *callstream.Failure {
 		return invalidCall("these are not the lookups of group.Atomically")
 	}
 	for i := range misses {
-		if verb := misses[i].Verb; verb != globalindex.Lookup && (verb != globalindex.Confirm || len(misses) > 1) || misses[i].Check() != nil {
+		if verb := misses[i].Verb; verb != globalindex.Lookup && (verb != globalindex.Confirm || len(misses) > 1) ||
+			misses[i].Check() != nil {
 			return invalidCall("these are not the lookups of group.Atomically")
 		}
 		if refusal := narrowRead(&misses[i], rights); refusal != nil {
@@ -51,8 +52,8 @@ func narrowRead(r *globalindex.Read, rights httpapi.Rights) *callstream.Failure 
 	return nil
 }
 
-// acceptFacts checks that the caller may reach the types and the absent names of some facts. As from ErrDuplicate, it learns that a
-// key is taken outside its prefix, but not by which object.
+// acceptFacts checks that the caller may reach the types and the absent names of some facts. As from ErrDuplicate, it
+// learns that a key is taken outside its prefix, but not by which object.
 func acceptFacts(f *globalindex.Facts, rights httpapi.Rights) *callstream.Failure {
 	for _, x := range f.Indexes {
 		if err := rights.Allow(rights.Prefix+"*", x.Type); err != nil {

@@ -43,7 +43,9 @@ type Drainer struct {
 
 // While drains the node until that is done or look returns an error. It calls look at least twice a second, with
 // the progress and whether that has changed.
-func (d *Drainer) While(ctx context.Context, how catalog.Departure, look func(p view.DrainProgress, changed bool) error) error {
+func (d *Drainer) While(
+	ctx context.Context, how catalog.Departure, look func(p view.DrainProgress, changed bool) error,
+) error {
 	if _, hosted := d.Directory.Info(d.Catalog.Group()); !hosted {
 		return nil // the node was never active
 	}
@@ -84,7 +86,8 @@ func (d *Drainer) While(ctx context.Context, how catalog.Departure, look func(p 
 
 // announce tells the catalog and gossip that this node drains.
 func (d *Drainer) announce(ctx context.Context, how catalog.Departure) error {
-	if err := d.Nodes.SetState(ctx, control.StateRequest{Node: d.ID.String(), To: placement.Draining, Departure: how}); err != nil {
+	if err := d.Nodes.SetState(ctx,
+		control.StateRequest{Node: d.ID.String(), To: placement.Draining, Departure: how}); err != nil {
 		return err
 	}
 	return d.Peers.Gossip.UpdateMeta(func(m *gossip.Meta) { m.State = gossip.StateDraining })

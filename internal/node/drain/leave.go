@@ -22,14 +22,16 @@ const (
 	longestLeavePause = 3 * time.Second
 	// leaveStepTimeout limits one step, so that the log and the final error have a recent reason.
 	leaveStepTimeout = 5 * time.Second
-	// retryWindow is how long the node stays for a group that has ended, and so cannot move. It is the default timeout of a call.
+	// retryWindow is how long the node stays for a group that has ended, and so cannot move. It is the default timeout of
+	// a call.
 	retryWindow = 10 * time.Second
-	// leaveWarnEvery is how often the log says why the node has not left. The process may be killed before it can report an error.
+	// leaveWarnEvery is how often the log says why the node has not left. The process may be killed before it can report
+	// an error.
 	leaveWarnEvery = 10 * time.Second
 )
 
-// ForGood drains the node and removes it from the fleet. It returns nil only if the fleet no longer needs the node's disk. It keeps
-// trying until ctx ends or the node stops, and then returns what was still missing. progress may be nil.
+// ForGood drains the node and removes it from the fleet. It returns nil only if the fleet no longer needs the node's
+// disk. It keeps trying until ctx ends or the node stops, and then returns what was still missing. progress may be nil.
 func (d *Drainer) ForGood(ctx context.Context, progress func(view.DrainProgress)) error {
 	if d.left.Load() {
 		return nil
@@ -81,8 +83,8 @@ func (l *leave) pause(ctx context.Context) bool {
 	return false
 }
 
-// step does what is possible now, and returns why the node has not left yet. It starts from the catalog every time, because the fleet
-// may have made the node active again, for example after it was cut off.
+// step does what is possible now, and returns why the node has not left yet. It starts from the catalog every time,
+// because the fleet may have made the node active again, for example after it was cut off.
 func (l *leave) step(ctx context.Context) error {
 	ctx, cancel := l.Exec.WithTimeout(ctx, leaveStepTimeout)
 	defer cancel()
@@ -99,8 +101,8 @@ func (l *leave) step(ctx context.Context) error {
 			return err
 		}
 	}
-	// A node deletes a replica only when its group is known to do without it. So this also covers the replicas that the catalog does
-	// not count: those of a move that was called off, and those that a recovered catalog has not heard of.
+	// A node deletes a replica only when its group is known to do without it. So this also covers the replicas that the
+	// catalog does not count: those of a move that was called off, and those that a recovered catalog has not heard of.
 	if held := l.replicas(c); held > 0 {
 		return fmt.Errorf("replicas that their groups have not released: %d", held)
 	}
@@ -113,7 +115,8 @@ func (l *leave) step(ctx context.Context) error {
 	if err := l.Bootstrap.Left(ctx); err != nil { // otherwise the node would enter the fleet again
 		return err
 	}
-	// This is refused if the copy of the catalog is out of date, or a group has just been placed here. Afterward, none can be.
+	// This is refused if the copy of the catalog is out of date, or a group has just been placed here. Afterward, none can
+	// be.
 	_, err := l.Router.ProposeTo(ctx, c.ID(), &catalog.ForgetNode{ID: l.ID, IfSince: max(me.Since, 1)})
 	if err != nil && !errors.Is(err, catalog.ErrNoNode) {
 		return fmt.Errorf("the catalog has not removed the node: %w", err)
@@ -148,7 +151,8 @@ func (l *leave) drain(ctx context.Context, me *catalog.Node) error {
 	}
 }
 
-// replicas counts the replicas on this node. Those of ended groups only answer retries, and count only while they have effects.
+// replicas counts the replicas on this node. Those of ended groups only answer retries, and count only while they have
+// effects.
 func (l *leave) replicas(c *catalog.Machine) (count int) {
 	for _, h := range l.Directory.Hosted() {
 		if e, ended := c.Ended(h.Group); !h.Group.IsCatalog() && (!ended || e.Effects) {
@@ -158,7 +162,8 @@ func (l *leave) replicas(c *catalog.Machine) (count int) {
 	return count
 }
 
-// answersRetries reports whether a group has ended here within retryWindow, and has no majority without the nodes that drain.
+// answersRetries reports whether a group has ended here within retryWindow, and has no majority without the nodes that
+// drain.
 func (l *leave) answersRetries(c *catalog.Machine) bool {
 	if l.emptyAt.IsZero() {
 		l.emptyAt = l.Exec.Now()
@@ -184,7 +189,8 @@ func (l *leave) answersRetries(c *catalog.Machine) bool {
 
 var errVotes = errors.New("no other node has taken over its vote in the catalog")
 
-// checkVote returns nil if this node does not vote in the catalog. Its removal from the list is committed after that configuration.
+// checkVote returns nil if this node does not vote in the catalog. Its removal from the list is committed after that
+// configuration.
 func (l *leave) checkVote(ctx context.Context, c *catalog.Machine) error {
 	status, err := l.Directory.Status(ctx, c.ID())
 	if err != nil {

@@ -168,7 +168,9 @@ type beginsWithin struct {
 	begun atomic.Bool // the transaction may have to be sent again, and the limit does not apply to that
 }
 
-func (p *beginsWithin) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+func (p *beginsWithin) Post(
+	ctx context.Context, to coordinator.Address, requests ...protocol.Request,
+) []group.Result[protocol.Answer] {
 	if p.begun.Load() || !requests[0].Begins() {
 		return p.Poster.Post(ctx, to, requests...)
 	}
@@ -178,7 +180,9 @@ func (p *beginsWithin) Post(ctx context.Context, to coordinator.Address, request
 	return results
 }
 
-func (p *beginsWithin) begin(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+func (p *beginsWithin) begin(
+	ctx context.Context, to coordinator.Address, requests ...protocol.Request,
+) []group.Result[protocol.Answer] {
 	left := time.Duration(p.until - p.Exec.Monotonic())
 	if requests[0].Kind == protocol.RequestDirect && left > 4*probeTime { // a caller with less time makes no other attempt
 		return p.postDirect(ctx, to, requests[0], left)
@@ -192,7 +196,9 @@ func (p *beginsWithin) begin(ctx context.Context, to coordinator.Address, reques
 const probeTime = 500 * time.Millisecond
 
 // postDirect ignores the limit if the coordinator has a leader by then. A direct transaction does not report that it has begun, so that must do as a sign.
-func (p *beginsWithin) postDirect(ctx context.Context, to coordinator.Address, r protocol.Request, limit time.Duration) []group.Result[protocol.Answer] {
+func (p *beginsWithin) postDirect(
+	ctx context.Context, to coordinator.Address, r protocol.Request, limit time.Duration,
+) []group.Result[protocol.Answer] {
 	limited, cancel := scheduler.WithCancel(ctx, p.Exec.Exec)
 	defer cancel()
 	stop := p.Exec.AfterFunc(limit-probeTime, func() {

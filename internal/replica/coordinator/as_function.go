@@ -15,14 +15,16 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
-// Listed steps run in their objects independently. That is not enough if one frees a unique key that another takes, or goes on after
-// it has found a key taken. The caller's node then runs them as a transaction function, in the order of the list.
+// Listed steps run in their objects independently. That is not enough if one frees a unique key that another takes, or
+// goes on after it has found a key taken. The caller's node then runs them as a transaction function, in the order of
+// the list.
 
 // A TrialPoster is a Poster that can run transaction functions.
 type TrialPoster interface {
 	Poster
 	IndexPoster
-	// Query sends a query with the caller's token. With Address.Create, an object that would be created on demand answers as a new one.
+	// Query sends a query with the caller's token. With Address.Create, an object that would be created on demand answers
+	// as a new one.
 	Query(ctx context.Context, to Address, query []byte) ([]byte, error)
 }
 
@@ -51,7 +53,8 @@ func runAsFunction(ctx context.Context, p TrialPoster, listed submission) (typed
 	if err == errStepFailed && f.Key != nil && s.outcome.Answered {
 		_, err = s.Transact(ctx, typedef.Steps{f.Key.Step(typedef.OutcomeFormat.Append(nil, s.outcome))})
 	}
-	if f.Key != nil && err != nil && !s.askedKey && ctx.Err() == nil { // it may have failed because another call with the key has succeeded
+	// It may have failed because another call with the key has succeeded.
+	if f.Key != nil && err != nil && !s.askedKey && ctx.Err() == nil {
 		if o, _, err := listed.send(ctx); err != nil || !transaction.NeedsFunction(o) && !transaction.IsContended(o) {
 			return o, err
 		}
@@ -67,7 +70,8 @@ func runAsFunction(ctx context.Context, p TrialPoster, listed submission) (typed
 	return s.outcome, callFailed(first, group.NotProposed, fmt.Errorf("%w: %w", err, group.ErrAborted))
 }
 
-// call is the function. After a failure it goes on with the groups of earlier names, since the first failure by name counts.
+// call is the function. After a failure it goes on with the groups of earlier names, since the first failure by name
+// counts.
 func (s *standIn) call(ctx context.Context, a *txfunc.Attempt) (outcome []byte, err error) {
 	s.askedKey = false
 	results, failedIn := make([][]byte, len(s.listed.steps)), ""
@@ -114,7 +118,8 @@ func (s *standIn) ReadIndex(ctx context.Context, r *globalindex.Read) (globalind
 		result.NotReady = "the owner of a key cannot be found now"
 	}
 	if result.NotReady != "" {
-		return result, callFailed(s.listed.names[0], group.NotProposed, globalindex.Unavailable(r.Shape.Name, result.NotReady))
+		return result, callFailed(s.listed.names[0], group.NotProposed,
+			globalindex.Unavailable(r.Shape.Name, result.NotReady))
 	}
 	return result, nil
 }

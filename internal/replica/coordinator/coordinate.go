@@ -74,8 +74,8 @@ func (c *coordination) prepareAll(ctx context.Context) (undecided bool, err erro
 	return true, nil
 }
 
-// next returns the first participant that is not locked, or none if the outcome is known. If a function holds that one and those after
-// it, they need no turn, and next returns them all. Otherwise the later holds would run out.
+// next returns the first participant that is not locked, or none if the outcome is known. If a function holds that one
+// and those after it, they need no turn, and next returns them all. Otherwise the later holds would run out.
 func (c *coordination) next() []*part {
 	i := slices.IndexFunc(c.parts, func(p *part) bool { return p.vote != voteLocked })
 	if i < 0 || c.parts[i].vote == voteFailed {
@@ -101,7 +101,8 @@ func release(ctx context.Context, p Poster, id protocol.ID, participant string) 
 	return err
 }
 
-// await prepares a participant, and waits for its lock if it may. One that has a lock although its answer was lost asks for the decision by itself.
+// await prepares a participant, and waits for its lock if it may. One that has a lock although its answer was lost asks
+// for the decision by itself.
 func (c *coordination) await(ctx context.Context, p *part, waits bool) {
 	ctx, cancel := c.poster.WithTimeout(ctx, PrepareTimeout)
 	defer cancel()
@@ -116,7 +117,8 @@ func (c *coordination) prepare(ctx context.Context, p *part, waits bool) error {
 		return c.confirmFacts(ctx, p)
 	}
 	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: true}, protocol.Request{
-		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Brief: !waits, Reply: string(p.steps[0].Hold), Body: typedef.StepsFormat.Append(nil, p.steps),
+		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Brief: !waits, Reply: string(p.steps[0].Hold),
+		Body: typedef.StepsFormat.Append(nil, p.steps),
 	})
 	if err != nil {
 		return err

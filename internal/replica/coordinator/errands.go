@@ -148,7 +148,10 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 func (a *agent) errand(key errandKey, pause time.Duration) *errand {
 	e := a.errands[key]
 	if e == nil {
-		e = &errand{foundAt: a.now, retryAt: a.now + int64(pause), trouble: Trouble{Group: a.self.Name, Type: a.self.Type, Other: key.other}}
+		e = &errand{
+			foundAt: a.now, retryAt: a.now + int64(pause),
+			trouble: Trouble{Group: a.self.Name, Type: a.self.Type, Other: key.other},
+		}
 		a.errands[key] = e
 	}
 	e.look = a.looks
@@ -191,7 +194,8 @@ func (a *agent) lookAtLock(s *rsm.State, known []protocol.ID) {
 	if holder == (protocol.ID{}) {
 		return
 	}
-	if s.Summary().ReadsWait && !transaction.Coordinates(&s.Ledger) { // reads also wait for a coordinator that confirms facts
+	// Reads also wait for a coordinator that confirms facts.
+	if s.Summary().ReadsWait && !transaction.Coordinates(&s.Ledger) {
 		pause = inquireAfter
 	} else if holder.IsHold() {
 		pause = typedef.HoldTime

@@ -16,11 +16,12 @@ type IndexPoster interface {
 	ReadIndex(context.Context, *globalindex.Read) (globalindex.Result, error)
 }
 
-// keyTime limits how long a transaction keeps its objects locked to confirm keys. The function then runs again, and gets the error.
+// keyTime limits how long a transaction keeps its objects locked to confirm keys. The function then runs again, and
+// gets the error.
 const keyTime = 3 * time.Second
 
-// confirmFacts checks what the steps with the role Absent say. They cannot be locked, so this comes after all groups are. The
-// transaction takes effect at that moment.
+// confirmFacts checks what the steps with the role Absent say. They cannot be locked, so this comes after all groups
+// are. The transaction takes effect at that moment.
 func (c *coordination) confirmFacts(ctx context.Context, p *part) error {
 	indexes, canRead := c.poster.(IndexPoster)
 	reads, err := c.readsFor(p.steps)
@@ -43,12 +44,15 @@ func (c *coordination) confirmFacts(ctx context.Context, p *part) error {
 	}
 	p.vote = voteFailed
 	switch found := results[0].Survey; {
-	case err != nil, slices.ContainsFunc(results, func(r globalindex.Result) bool { return r.NotReady != "" || len(r.Hits) > 0 }):
+	case err != nil, slices.ContainsFunc(results,
+		func(r globalindex.Result) bool { return r.NotReady != "" || len(r.Hits) > 0 }):
 		p.outcome = transaction.Conflict(max(keys, 0))
 	case found.Contended:
 		p.outcome = transaction.Contended(keys)
 	case found.Changed != "":
-		p.outcome = transaction.Conflict(max(0, slices.IndexFunc(p.steps, func(s typedef.Step) bool { return s.Group == found.Changed })))
+		p.outcome = transaction.Conflict(max(0, slices.IndexFunc(p.steps, func(s typedef.Step) bool {
+			return s.Group == found.Changed
+		})))
 	default:
 		p.vote = voteLocked
 	}
@@ -73,8 +77,8 @@ func (c *coordination) readsFor(steps typedef.Steps) (reads []globalindex.Read, 
 	return append([]globalindex.Read{*confirm}, reads...), markMoves(facts, c.steps)
 }
 
-// markMoves adds the keys that steps have claimed as moves. Uniqueness depends on this, so it takes nothing on trust from the caller:
-// each such key must have a fact, and only one destination.
+// markMoves adds the keys that steps have claimed as moves. Uniqueness depends on this, so it takes nothing on trust
+// from the caller: each such key must have a fact, and only one destination.
 func markMoves(facts *globalindex.Facts, steps typedef.Steps) error {
 	type typedKey struct {
 		typeName string

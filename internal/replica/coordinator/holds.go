@@ -57,9 +57,12 @@ func tellHolds(ctx context.Context, p Poster, steps typedef.Steps, role typedef.
 }
 
 func renewHold(ctx context.Context, p Poster, to Address, id protocol.ID) typedef.Renewal {
-	a, err := post(ctx, p, to, protocol.Request{Kind: protocol.RequestPrepare, ID: id, Number: uint64(protocol.Hold), Brief: true, Reply: string(id[:])})
+	a, err := post(ctx, p, to, protocol.Request{
+		Kind: protocol.RequestPrepare, ID: id, Number: uint64(protocol.Hold), Brief: true, Reply: string(id[:]),
+	})
 	switch {
-	case err != nil, a.Status == protocol.StatusBusy, len(a.Body) > 0: // the last is a leader of release 6, which has extended nothing
+	case err != nil, a.Status == protocol.StatusBusy, len(a.Body) > 0:
+		// The last is a leader of release 6, which has extended nothing.
 		return typedef.HoldLost
 	case a.Status == protocol.StatusPending:
 		return typedef.HoldExhausted
@@ -79,7 +82,8 @@ func manageHolds(ctx context.Context, p Poster, steps typedef.Steps) (typedef.Ou
 		return outcome, fmt.Errorf("%w: this is not a hold of group.Atomically", group.ErrInvalidArgument)
 	}
 	result := p.Post(ctx, Address{Name: step.Group, Type: step.Type, Create: step.Role.CreatesObject()}, protocol.Request{
-		Kind: protocol.RequestPrepare, ID: id, Number: uint64(protocol.Hold), Brief: !step.Role.Waits(), Reply: string(step.Hold),
+		Kind: protocol.RequestPrepare, ID: id, Number: uint64(protocol.Hold), Brief: !step.Role.Waits(),
+		Reply: string(step.Hold),
 	})[0]
 	if result.Err == nil && result.Value.Status == protocol.StatusBusy {
 		return typedef.Outcome{Failed: true, Failure: []byte(typedef.Conflict)}, nil

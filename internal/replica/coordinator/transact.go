@@ -107,8 +107,9 @@ type submission struct {
 // Listed steps whose keys are contended are sent at least contendedTries times, and for at least contendedTime.
 const contendedTries, contendedTime = 8, 2 * time.Second
 
-// run sends the transaction, and deals with contended keys. Two transactions may have given way to each other, so each pauses for a
-// random time in proportion to its attempt. Listed steps are then sent again, and a function gets a conflict.
+// run sends the transaction, and deals with contended keys. Two transactions may have given way to each other, so each
+// pauses for a random time in proportion to its attempt. Listed steps are then sent again, and a function gets a
+// conflict.
 func (t *submission) run(ctx context.Context) (o typedef.Outcome, encoded []byte, err error) {
 	node, canWait := t.poster.(ScheduledPoster)
 	if !canWait {

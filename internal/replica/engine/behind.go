@@ -16,7 +16,8 @@ func (h *Directory) SleepingBehind(limit int) map[ident.NodeID][]ident.GroupID {
 				break
 			}
 			info, here := h.Info(g)
-			if here && info.Failed == nil && (info.Role == consensus.Leader || info.Leader == 0) && h.MayElect(g) { // as in wakeBehind
+			// As in wakeBehind.
+			if here && info.Failed == nil && (info.Role == consensus.Leader || info.Leader == 0) && h.MayElect(g) {
 				out[id] = append(out[id], g)
 			}
 		}

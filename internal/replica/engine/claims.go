@@ -100,8 +100,9 @@ func (q *proposalQueue) postpone(e *evaluation, done *trial.Evaluation) bool {
 	return true
 }
 
-// stepAside takes the items at some positions out of the queue until the other writes of their keys have ended. The object goes on
-// meanwhile, since those writes may need it. The rest of the evaluation runs next by itself, so that later items cannot starve it.
+// stepAside takes the items at some positions out of the queue until the other writes of their keys have ended. The
+// object goes on meanwhile, since those writes may need it. The rest of the evaluation runs next by itself, so that
+// later items cannot starve it.
 func (q *proposalQueue) stepAside(e *evaluation, positions []int) {
 	m := e.member
 	var aside []proposal
@@ -122,7 +123,8 @@ func (q *proposalQueue) stepAside(e *evaluation, positions []int) {
 				p.locked = true
 				m.host.Calls.offer(m.spec.Group, p)
 			} else {
-				p.done(nil, fmt.Errorf("group %q: %w", m.spec.Name, retryable.Errorf(retryable.ErrLocked, "%v", globalindex.ErrContended)))
+				p.done(nil, fmt.Errorf("group %q: %w",
+					m.spec.Name, retryable.Errorf(retryable.ErrLocked, "%v", globalindex.ErrContended)))
 			}
 		}
 	}

@@ -66,7 +66,10 @@ func (rs *reads) awaitUnderLease(m *member, waiters []func(ReadGrant, error)) bo
 		return false
 	}
 	rs.renewLease(m)
-	rs.rounds = append(rs.rounds, readRound{id: rs.last, index: m.core.LeaseIndex(), allowed: true, waiters: waiters, barrier: rs.barrier, began: now, allowedAt: now})
+	rs.rounds = append(rs.rounds, readRound{
+		id: rs.last, index: m.core.LeaseIndex(), allowed: true, waiters: waiters, barrier: rs.barrier, began: now,
+		allowedAt: now,
+	})
 	rs.answerReads(m)
 	return true
 }

@@ -105,7 +105,8 @@ func (h *Lifecycle) Start(spec Spec, seed *Seed) error {
 		return nil
 	}
 	if !errors.Is(err, store.ErrNotFound) || trust != TrustNew && r.FirstLeader() == consensus.MemberID(r.Member) { // it may have led the first term already
-		if errors.Is(err, store.ErrNotFound) && trust != TrustNone { // usually the group is new, and its followers are waiting for this member
+		// Usually the group is new, and its followers are waiting for this member.
+		if errors.Is(err, store.ErrNotFound) && trust != TrustNone {
 			h.health.noteRestart()
 			defer h.Campaign(spec.Group)
 		}

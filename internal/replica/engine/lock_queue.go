@@ -90,7 +90,8 @@ func (q *proposalQueue) dropAbandonedHolds() {
 	})
 }
 
-// renewsHold answers a proposal if it renews a hold. That needs no entry, because only the leader's courier ends a hold that is overdue.
+// renewsHold answers a proposal if it renews a hold. That needs no entry, because only the leader's courier ends a hold
+// that is overdue.
 func (m *member) renewsHold(p *proposal) bool {
 	_, r, _ := protocol.ReadItem(p.item.Body)
 	if !r.RenewsHold() {

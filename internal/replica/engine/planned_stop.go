@@ -9,9 +9,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
 
-// A node tells its peers of a planned stop twice. After the first heartbeat, they give it no leaderships. After the second one, they
-// count it as down without waiting for its silence, so the groups that it still led elect a leader without a timeout. Only liveness depends
-// on either message.
+// A node tells its peers of a planned stop twice. After the first heartbeat, they give it no leaderships. After the
+// second one, they count it as down without waiting for its silence, so the groups that it still led elect a leader
+// without a timeout. Only liveness depends on either message.
 
 // AnnounceStop tells the peers that this host will be closed soon. It cannot be undone.
 func (h *Host) AnnounceStop() {
@@ -41,7 +41,8 @@ func (h *Health) Stopping(node ident.NodeID) bool {
 // SlowOrStopping reports whether a node would hand over the leadership of a new group at once.
 func (h *Health) SlowOrStopping(node ident.NodeID) bool { return h.Slow(node) || h.Stopping(node) }
 
-// Disconnected records that the connection to a node has ended. If the node was stopping, that stands for its last heartbeat, which may be lost.
+// Disconnected records that the connection to a node has ended. If the node was stopping, that stands for its last
+// heartbeat, which may be lost.
 func (h *Health) Disconnected(node ident.NodeID) {
 	if h.peers.ConfirmStop(node) {
 		h.noteRestart()
@@ -53,8 +54,8 @@ func (h *Health) Disconnected(node ident.NodeID) {
 // firstTakeoverPause is the first pause of replaceStopped. It doubles until ordinary timeouts take over.
 const firstTakeoverPause = 20 * time.Millisecond
 
-// replaceStopped ends all waiting for a node that has stopped. It repeats that a few times, because other voters may get the news later,
-// and the node's last messages may still be on their way.
+// replaceStopped ends all waiting for a node that has stopped. It repeats that a few times, because other voters may
+// get the news later, and the node's last messages may still be on their way.
 func (h *Health) replaceStopped(node ident.NodeID, pause time.Duration) {
 	if h.closed.Load() {
 		return
@@ -105,9 +106,10 @@ const (
 
 func (h *Health) noteRestart() { h.restartUntil.Store(h.exec.Monotonic() + int64(restartWindow)) }
 
-// hurryElection makes a member campaign soon if it is awake without a leader around a planned restart. The restart leaves sleeping groups
-// without leaders. Such a group may be woken by something other than a call, or by a candidate that cannot win because it has just
-// returned. Calls would then wait for an election timeout. The voters take turns, and none interrupts an election in a new term.
+// hurryElection makes a member campaign soon if it is awake without a leader around a planned restart. The restart
+// leaves sleeping groups without leaders. Such a group may be woken by something other than a call, or by a candidate
+// that cannot win because it has just returned. Calls would then wait for an election timeout. The voters take turns,
+// and none interrupts an election in a new term.
 func (m *member) hurryElection() {
 	h := &m.host.Health
 	if m.core.Leader() != 0 || m.core.Asleep() {
@@ -140,8 +142,9 @@ func (m *member) hurryElection() {
 	})
 }
 
-// SleepingLeaders returns the sleeping members that should hand over their leadership before a stop. Unloaded members may be very many,
-// and the next call of each elects a leader at once. So they are only listed if their group uses leases, which delay an election.
+// SleepingLeaders returns the sleeping members that should hand over their leadership before a stop. Unloaded members
+// may be very many, and the next call of each elects a leader at once. So they are only listed if their group uses
+// leases, which delay an election.
 func (h *Directory) SleepingLeaders() []Info {
 	return h.infosIf(func(c *residency.Common) bool { return c.Leads() && c.Leases },
 		func(info *Info) bool { return info.Asleep && info.Role == consensus.Leader && !info.OnlyVoter })

@@ -288,7 +288,8 @@ func (rs *reads) startRound(m *member, waiters []func(ReadGrant, error), kind re
 		answerAll(waiters, ReadGrant{}, m.refusal(err))
 		return
 	}
-	rs.rounds = append(rs.rounds, readRound{id: rs.last, waiters: waiters, kind: kind, barrier: rs.barrier, began: m.loop.now()})
+	rs.rounds = append(rs.rounds,
+		readRound{id: rs.last, waiters: waiters, kind: kind, barrier: rs.barrier, began: m.loop.now()})
 }
 
 func (rs *reads) readReady(m *member, r consensus.ReadReady) {
@@ -305,7 +306,8 @@ func (rs *reads) readReady(m *member, r consensus.ReadReady) {
 func (rs *reads) answerReads(m *member) {
 	kept := rs.rounds[:0]
 	for _, b := range rs.rounds {
-		if !b.allowed || b.kind != readProbe && (b.waitsAtBarrier() || b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger())) {
+		if !b.allowed || b.kind != readProbe &&
+			(b.waitsAtBarrier() || b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger())) {
 			kept = append(kept, b)
 			continue
 		}

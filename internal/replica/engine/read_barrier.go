@@ -1,8 +1,9 @@
 package engine
 
-// A readBarrier holds back queries while an entry takes effect before it is committed. That happens if a command goes on after it has
-// found a unique key taken: the key may be freed right after it was confirmed, and from then on every query must show the command.
-// The barrier is only in memory, because a next leader either commits the entry before it answers a query, or never does.
+// A readBarrier holds back queries while an entry takes effect before it is committed. That happens if a command goes
+// on after it has found a unique key taken: the key may be freed right after it was confirmed, and from then on every
+// query must show the command. The barrier is only in memory, because a next leader either commits the entry before it
+// answers a query, or never does.
 type readBarrier struct {
 	evaluation *evaluation // nil once that is proposed or dropped
 	index      uint64      // the end of the log at that time

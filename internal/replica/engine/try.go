@@ -51,7 +51,8 @@ func (h *Calls) Try(g ident.GroupID, query []byte, left func() error, trace func
 		h.Grant(g, r.granted)
 		return
 	}
-	if m.traffic.Add(h.exec.Monotonic(), 0, 1); m.applier.Ledger().ReadsWait && !t.Holding {
+	m.traffic.Add(h.exec.Monotonic(), 0, 1)
+	if m.applier.Ledger().ReadsWait && !t.Holding {
 		h.grant(g, readForTrial, r.granted)
 	} else {
 		r.granted(ReadGrant{member: m}, nil)
@@ -60,7 +61,8 @@ func (h *Calls) Try(g ident.GroupID, query []byte, left func() error, trace func
 
 // limitTracking declines to track the keys of an object's first call during an upgrade from release 6.
 func (h *Calls) limitTracking(t *typedef.Trial) {
-	if t.Mode == typedef.Try && len(t.Steps) == 1 && !t.Short && h.versions.FleetHas(feature.TransactionFunctions) && !h.versions.FleetHas(feature.TrackedKeys) {
+	if t.Mode == typedef.Try && len(t.Steps) == 1 && !t.Short && h.versions.FleetHas(feature.TransactionFunctions) &&
+		!h.versions.FleetHas(feature.TrackedKeys) {
 		t.Steps[0].Tracked = false
 	}
 }

@@ -13,16 +13,18 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
-// Nodes of releases 2 to 5 are refused, see feature.Accepts. Their handshake and their gossip are those of release 6, so only a heartbeat gives
-// them away. From then on the wire has no connection to that process, and it counts as down although gossip hears it. An old node sends
-// heartbeats only to nodes that it knows, so nodes share the list of refused nodes, see bootstrap.ShareRefusals.
+// Nodes of releases 2 to 5 are refused, see feature.Accepts. Their handshake and their gossip are those of release 6,
+// so only a heartbeat gives them away. From then on the wire has no connection to that process, and it counts as down
+// although gossip hears it. An old node sends heartbeats only to nodes that it knows, so nodes share the list of
+// refused nodes, see bootstrap.ShareRefusals.
 //
 // What it sends before its first heartbeat is served. That is safe, because the rules of groups rise only when the heartbeats of all nodes
 // allow it, and until then this node stores nothing that the old release cannot read. A request that the old node cannot read just fails.
 
 // TooOldRemedy says what to do about a TooOld.
 const TooOldRemedy = "if most nodes are upgraded, upgrade the rest; otherwise restart the upgraded nodes with the old program, and run no recovery; " +
-	"then upgrade the fleet to release 6 first, one release at a time, or stop all nodes and start them with the new program"
+	"then upgrade the fleet to release 6 first, one release at a time, " +
+	"or stop all nodes and start them with the new program"
 
 // TooOld describes a process that is refused because of its release.
 type TooOld struct {

@@ -94,9 +94,9 @@ func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeNa
 	return err
 }
 
-// withdraw returns the error of a call whose group has ended, or nil if the call must first make its outcome certain. An attempt that has
-// waited long for a lock is unanswered, and could still be applied if the group were woken. So the call uses up its ID with a request
-// that does nothing: it asks for the outcome of a transaction that never was.
+// withdraw returns the error of a call whose group has ended, or nil if the call must first make its outcome certain.
+// An attempt that has waited long for a lock is unanswered, and could still be applied if the group were woken. So the
+// call uses up its ID with a request that does nothing: it asks for the outcome of a transaction that never was.
 func (c *commandCall) withdraw(ended error) error {
 	if !c.proposed || c.repeated && !c.firstSend || c.withdrawn != nil {
 		return ended

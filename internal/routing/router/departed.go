@@ -6,8 +6,9 @@ import (
 	"github.com/raftfleet/raftfleet/placement"
 )
 
-// cachedRoute returns the route in the table, and drops it instead if its leader has departed. The address of a discarded machine may stay
-// silent. An attempt there would wait for its timeout, and leave the outcome of a command unknown for good if its group has ended since.
+// cachedRoute returns the route in the table, and drops it instead if its leader has departed. The address of a
+// discarded machine may stay silent. An attempt there would wait for its timeout, and leave the outcome of a command
+// unknown for good if its group has ended since.
 func (r *Router) cachedRoute(name string) (cache.Route, bool) {
 	route, ok := r.Table.Get(name)
 	if ok && route.Leader != 0 && route.Leader != r.ID && !route.Group.IsCatalog() && r.hasDeparted(route.Leader) {
@@ -17,7 +18,8 @@ func (r *Router) cachedRoute(name string) (cache.Route, bool) {
 	return route, ok
 }
 
-// hasDeparted reports whether a node has left the fleet or was declared dead. A wrong answer only costs a lookup of the leader.
+// hasDeparted reports whether a node has left the fleet or was declared dead. A wrong answer only costs a lookup of the
+// leader.
 func (r *Router) hasDeparted(id ident.NodeID) bool {
 	c := r.Catalog.Load()
 	if c == nil { // this node only calls groups

@@ -168,7 +168,8 @@ func (r *Router) knownRoute(name string, avoid *backoff) (route cache.Route, fou
 	if err := r.Exec.Err(); err != nil {
 		return route, false, err
 	}
-	if route, ok := r.cachedRoute(name); ok && route.Leader != 0 && !avoid.avoids(route) && !r.otherCatalog(name, route.Group) {
+	if route, ok := r.cachedRoute(name); ok && route.Leader != 0 && !avoid.avoids(route) &&
+		!r.otherCatalog(name, route.Group) {
 		return route, true, nil
 	}
 	route, found = r.guess(name, avoid)

@@ -27,8 +27,8 @@ func (r *Router) awaitFunctions(ctx context.Context, deadline time.Time) error {
 	return r.AwaitFeature(ctx, feature.TransactionFunctions, errUpgrading)
 }
 
-// AwaitFeature returns the error upgrading unless all nodes have a feature. It waits while this node's copy of the catalog is missing or
-// behind, and while a new fleet has not agreed on its version.
+// AwaitFeature returns the error upgrading unless all nodes have a feature. It waits while this node's copy of the
+// catalog is missing or behind, and while a new fleet has not agreed on its version.
 func (r *Router) AwaitFeature(ctx context.Context, f feature.Feature, upgrading error) error {
 	if r.Versions.FleetHas(f) {
 		return nil

@@ -14,7 +14,8 @@ const (
 	Leaving                    // its disk goes away with its process
 )
 
-// These texts are stored, and must not change. Earlier releases give the one of Stopping for every drain that a node begins itself.
+// These texts are stored, and must not change. Earlier releases give the one of Stopping for every drain that a node
+// begins itself.
 var departureReasons = [...]string{
 	Unhurried: "its program has deactivated it",
 	Stopping:  "its process is stopping, or has deactivated it",

@@ -121,11 +121,14 @@ func TestTheLimitOfAType(t *testing.T) {
 	}
 }
 
-// The first attempt of a transaction function creates its objects, meets a conflict and discards them. The next needs them again.
+// The first attempt of a transaction function creates its objects, meets a conflict and discards them. The next needs
+// them again.
 func TestEndedGroupsDoNotKeepTheirNamesFromBeingUsedAgain(t *testing.T) {
 	f := newFixture(t, 1)
 	create := func(name string) *BeginGroups {
-		return &BeginGroups{Type: "room", Replicas: 1, MaxOfType: 2, Groups: []Begin{{Name: name, Members: []ident.NodeID{1}}}}
+		return &BeginGroups{
+			Type: "room", Replicas: 1, MaxOfType: 2, Groups: []Begin{{Name: name, Members: []ident.NodeID{1}}},
+		}
 	}
 	end := func(name string) {
 		g, _ := f.m.Group(name)

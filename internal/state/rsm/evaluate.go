@@ -63,7 +63,9 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 	done := e.Evaluation
 	done.Claims = e.indexes.Claims()
 	if done.Claims != nil && len(done.Claims.Relied) > 0 {
-		s.openNotes().early = &trial.Early{Index: s.Index + 1, Changes: bytes.Clone(e.ChangedRows(trial.Mark{})), Ends: e.Ended()}
+		s.openNotes().early = &trial.Early{
+			Index: s.Index + 1, Changes: bytes.Clone(e.ChangedRows(trial.Mark{})), Ends: e.Ended(),
+		}
 	} else if s.notes != nil {
 		s.notes.early = nil
 	}

@@ -61,9 +61,11 @@ func (s *State) Try(l trial.Leader, now int64, t typedef.Trial) (a typedef.Trial
 	return a, cause, s.Object.RowsErr()
 }
 
-// TryNew is Try for an object that has no replicas yet. absent says that it does not exist at all. indexes is the fleet's policy for the
-// type, or nil for the indexes that this build declares.
-func TryNew(typ group.Type, name string, now time.Time, t typedef.Trial, absent bool, indexes *globalindex.Policy) (a typedef.TrialAnswer, cause, err error) {
+// TryNew is Try for an object that has no replicas yet. absent says that it does not exist at all. indexes is the
+// fleet's policy for the type, or nil for the indexes that this build declares.
+func TryNew(
+	typ group.Type, name string, now time.Time, t typedef.Trial, absent bool, indexes *globalindex.Policy,
+) (a typedef.TrialAnswer, cause, err error) {
 	var s State
 	s.Init(program.Identity{Name: name, Type: typ, KnownRules: feature.Newest}, group.Config{}, 0, now.UnixNano())
 	s.Begin()
@@ -78,6 +80,7 @@ func TryNew(typ group.Type, name string, now time.Time, t typedef.Trial, absent 
 	if a, cause, err = s.Try(trial.Leader{Indexes: indexes}, now.UnixNano(), t); fromNew {
 		a.Status = typedef.Answered
 	}
-	a.Ticket, a.Absent, a.Unfit = 0, absent, program.IsUnreadable(cause) || indexes != nil && errors.Is(cause, group.ErrStateMismatch)
+	a.Ticket, a.Absent, a.Unfit = 0, absent, program.IsUnreadable(cause) ||
+		indexes != nil && errors.Is(cause, group.ErrStateMismatch)
 	return a, cause, err
 }

@@ -35,7 +35,8 @@ func MarkCopy(snapshot io.Reader, original string) (io.Reader, error) {
 type UniqueKeys struct {
 	*globalindex.Declared
 	Rows map[string]int // by key. A key that only an undecided transaction adds has one
-	// Undecided has the keys that a lock takes or frees. If such a key is moving, another object of the same backup has it too.
+	// Undecided has the keys that a lock takes or frees. If such a key is moving, another object of the same backup has it
+	// too.
 	Undecided map[string]bool
 	// Unreadable is the error of a row whose keys are missing here.
 	Unreadable error

@@ -34,7 +34,8 @@ func TestFunctionsAndUniqueKeysThroughAnUpgrade(t *testing.T) {
 	const source = "./internal/testing/releases/club"
 	all, today := releases.All(t), filepath.Join(t.TempDir(), "clubnode")
 	old := all[len(all)-1].Build(t, source+"/clubnode", source)
-	if out, err := exec.Command("go", "build", "-C", releases.Root(t), "-o", today, source+"/clubnode").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-C", releases.Root(t), "-o", today,
+		source+"/clubnode").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	c := &contest{t: t, web: map[string]string{}, clubs: map[string]club.Club{}}
@@ -92,7 +93,8 @@ func (c *contest) round(ctx context.Context, meanwhile func()) {
 	var calls sync.WaitGroup
 	for i, n := range c.nodes {
 		e := club.Enrollment{
-			Key: fmt.Sprint(number, "/", i), Payer: fmt.Sprint("club/", (number+i+2)%clubs), Club: fmt.Sprint("club/", (number+i)%clubs),
+			Key: fmt.Sprint(number, "/", i), Payer: fmt.Sprint("club/", (number+i+2)%clubs),
+			Club:   fmt.Sprint("club/", (number+i)%clubs),
 			Member: club.Member{Email: fmt.Sprint(number, "@example.com"), City: n.Name}, Blind: number%2 == 1,
 		}
 		url := "http://" + c.web[n.Name]
@@ -157,7 +159,8 @@ func (c *contest) audit(ctx context.Context, addresses []string) {
 	must(c.t, err)
 	defer caller.Close()
 	for _, e := range c.winners {
-		if hit, _, err := club.First.ByEmail.Get(ctx, caller, e.Member.Email); err != nil || hit.Object != e.Club || hit.Row != e.Member {
+		if hit, _, err := club.First.ByEmail.Get(ctx, caller, e.Member.Email); err != nil || hit.Object != e.Club ||
+			hit.Row != e.Member {
 			c.t.Errorf("%+v has won, and the index finds %+v, %v", e, hit, err)
 		}
 		if added, err := club.First.Enroll(ctx, caller, e); err != nil || !added {

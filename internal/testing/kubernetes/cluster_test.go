@@ -61,7 +61,9 @@ func newCluster(t *testing.T) *cluster {
 	c.check(err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	c.prober = &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+	c.prober = &http.Client{
+		Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}},
+	}
 	return c
 }
 

@@ -77,7 +77,9 @@ func (c *cluster) environment(p pod) (env []string) {
 		c.request("GET", namespace+"/configmaps/"+from.ConfigMapRef.Name, "", &config)
 		maps.Copy(values, config.Data)
 	}
-	fields := map[string]string{"metadata.name": name, "metadata.namespace": p.Metadata.Namespace, "spec.nodeName": p.Spec.NodeName}
+	fields := map[string]string{
+		"metadata.name": name, "metadata.namespace": p.Metadata.Namespace, "spec.nodeName": p.Spec.NodeName,
+	}
 	local := strings.NewReplacer("0.0.0.0", address(name), "/etc/fleetd/$(FLEET_NAME)", c.secret(name+"/node"),
 		"/etc/fleetd", c.secret(""), "$(FLEET_NAME)", name)
 	for _, v := range spec.Env {
@@ -110,9 +112,11 @@ func (c *cluster) start(p pod) {
 
 func (c *cluster) setReady(p *container, ready bool) {
 	p.ready = ready
-	const patch = `{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`
+	const patch = `{"status": {"phase": "Running", ` +
+		`"conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`
 	status := map[bool]string{true: "True", false: "False"}[ready]
-	c.must("PATCH", pods+"/"+p.pod.Metadata.Name+"/status", fmt.Sprintf(patch, status, time.Now().UTC().Format(time.RFC3339)), nil)
+	c.must("PATCH", pods+"/"+p.pod.Metadata.Name+"/status",
+		fmt.Sprintf(patch, status, time.Now().UTC().Format(time.RFC3339)), nil)
 }
 
 func (c *cluster) probe(p *container) {
@@ -139,7 +143,8 @@ func (c *cluster) tick() {
 		runs := now != nil && now.runs()
 		switch {
 		case deleted && !runs:
-			c.request("DELETE", pods+"/"+name, fmt.Sprintf(`{"gracePeriodSeconds": 0, "preconditions": {"uid": %q}}`, p.Metadata.UID), nil)
+			c.request("DELETE", pods+"/"+name,
+				fmt.Sprintf(`{"gracePeriodSeconds": 0, "preconditions": {"uid": %q}}`, p.Metadata.UID), nil)
 			delete(c.containers, name)
 		case deleted:
 			if !now.stopping {

@@ -67,7 +67,8 @@ func (f *installation) crash(name string) {
 	f.down = []string{name}
 	f.containers[name].kill()
 	f.await("the disruption budget is used up", func() bool {
-		return !f.containers[name].ready && f.kubectl("get", "pdb", "fleetd", "-o", "jsonpath={.status.disruptionsAllowed}") == "0"
+		return !f.containers[name].ready &&
+			f.kubectl("get", "pdb", "fleetd", "-o", "jsonpath={.status.disruptionsAllowed}") == "0"
 	})
 }
 

@@ -165,7 +165,8 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "pause-is-passed-over", Hazard: 47, File: "internal/cluster/planner/moves.go", Level: ByFleets,
-		Old: "case d.pause != nil && departure != catalog.Leaving:\n\t\treturn HeldPaused", New: "case false:\n\t\treturn HeldPaused",
+		Old:      "case d.pause != nil && departure != catalog.Leaving:\n\t\treturn HeldPaused",
+		New:      "case false:\n\t\treturn HeldPaused",
 		CaughtBy: "./internal/cluster/planner -run ^TestAPauseHoldsEverything",
 	},
 	{
@@ -204,7 +205,8 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "safety-hold-holds-no-move", Hazard: 47, File: "internal/cluster/planner/moves.go", Level: ByFleets,
-		Old: "case d.safetyHold != \"\" && departure == catalog.Unhurried && !requested(kind) && ", New: "case d.safetyHold == \"never\" && ",
+		Old:      "case d.safetyHold != \"\" && departure == catalog.Unhurried && !requested(kind) &&",
+		New:      "case d.safetyHold == \"never\" && ",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard47_TheSafetyHold -fleetseeds=150",
 	},
 	{

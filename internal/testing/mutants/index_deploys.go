@@ -14,6 +14,8 @@ func foundInIndexDeploys(name, file, old, new string) Mutant {
 var indexDeployMutants = []Mutant{
 	foundInIndexDeploys("old-readers-miss-renames", "internal/cluster/indexes/written.go",
 		"w.Rows.With(spec.Rows)", "w.Rows.With(globalindex.RowForm{Version: spec.Rows.Version})"),
-	foundInIndexDeploys("migration-stops-writes", "internal/state/rsm/indexing/migrated.go", "d.Maintains(x)", "d.Computes(x)"),
-	foundInIndexDeploys("interrupted-but-ready", "internal/cluster/indexes/status.go", "i != nil && i.Begun", "i != nil && i.Begun && len(i.Pending) == 0"),
+	foundInIndexDeploys("migration-stops-writes", "internal/state/rsm/indexing/migrated.go", "d.Maintains(x)",
+		"d.Computes(x)"),
+	foundInIndexDeploys("interrupted-but-ready", "internal/cluster/indexes/status.go", "i != nil && i.Begun",
+		"i != nil && i.Begun && len(i.Pending) == 0"),
 }

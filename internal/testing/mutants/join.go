@@ -15,9 +15,10 @@ var joinMutants = []Mutant{
 		CaughtBy: "./gossip -run ^TestHazard421_",
 	},
 	{
-		Name: "join-recruits-at-a-forgotten-address", Hazard: 422, File: "internal/cluster/bootstrap/departed.go", Level: ByTest,
-		Why: "it does harm only if a node of another fleet gets the address",
-		Old: "b.Peers.Gossip.Forget(m.Node)", New: "_ = m.Node",
+		Name: "join-recruits-at-a-forgotten-address", Hazard: 422, File: "internal/cluster/bootstrap/departed.go",
+		Level: ByTest,
+		Why:   "it does harm only if a node of another fleet gets the address",
+		Old:   "b.Peers.Gossip.Forget(m.Node)", New: "_ = m.Node",
 		CaughtBy: "./fleet -run ^TestHazard422_",
 	},
 }

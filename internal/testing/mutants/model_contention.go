@@ -11,7 +11,10 @@ const (
 // foundUnderContention returns a bug that one of the two tests above finds with a theme.
 func foundUnderContention(name, file, old, new, test, theme string) Mutant {
 	search := fmt.Sprintf("./internal/testing/model -run ^%s$ -theme %s -seeds 30", test, theme)
-	return Mutant{Name: "contention-" + name, Hazard: 360, File: file, Old: old, New: new, Level: ByModel, Scope: search, CaughtBy: search}
+	return Mutant{
+		Name: "contention-" + name, Hazard: 360, File: file, Old: old, New: new, Level: ByModel, Scope: search,
+		CaughtBy: search,
+	}
 }
 
 // contentionMutants are bugs that show when transactions compete for objects and unique keys.

@@ -55,7 +55,8 @@ var functionMutants = []Mutant{
 	foundByModel("function-redo-doubles-messages", functionReads,
 		"r.err = r.Send(m)", "_ = r.Send(m)\n\t\tr.err = r.Send(m)", "Grouptest", "functions,messages"),
 	foundByModel("function-commit-keeps-its-second-run", functionRun,
-		"\td.RollBack(before)\n\tr, sibling := rs.valid(", "\t_ = before\n\tr, sibling := rs.valid(", "Grouptest", "functions,messages"),
+		"\td.RollBack(before)\n\tr, sibling := rs.valid(", "\t_ = before\n\tr, sibling := rs.valid(",
+		"Grouptest", "functions,messages"),
 	foundByModel("function-trial-leaks-its-changes", functionRun,
 		"\td.EndHolding(before)\n", "", "GrouptestTables", "functions,timers").
 		with("internal/state/rsm/trial/draft.go", "if d.RollBack(Mark{}); d.rows != nil {", "if d.reads == nil {\n\t\td.RollBack(Mark{})\n\t}\n\tif d.rows != nil {"),
@@ -66,8 +67,9 @@ var functionMutants = []Mutant{
 	foundByModel("function-runs-beside-release-5", "internal/routing/router/trial.go",
 		"\t\t\treturn upgrading\n", "\t\t\treturn nil\n", "Simulator", "functions,bursts,upgrades"),
 	{
-		Name: "function-conflicts-with-its-own-query-of-an-absent-object", Hazard: 234, File: "internal/state/rsm/try.go", Level: ByTest,
-		Old: "len(t.Steps) > 1 && t.Steps[0].Query {", New: "false {",
+		Name: "function-conflicts-with-its-own-query-of-an-absent-object", Hazard: 234, File: "internal/state/rsm/try.go",
+		Level: ByTest,
+		Old:   "len(t.Steps) > 1 && t.Steps[0].Query {", New: "false {",
 		Why:      "the function only runs again, which the model allows",
 		CaughtBy: "./fleet -run ^TestHazard234_QueriesOfAnAbsentObject",
 	},

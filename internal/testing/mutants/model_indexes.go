@@ -62,7 +62,9 @@ var indexMutants = []Mutant{
 	foundInIndexes("is-ready-with-duplicates", indexLayouts,
 		"duplicates+open > 0 &&", "duplicates+open < 0 &&", "deploys"),
 	foundInIndexes("writers-skip-the-building-layout", indexClaims,
-		"\t\tclaimed := parcels(t, r.entriesWhere(false), placeOfEntry)\n", "\t\tif t.layout.Stage == globalindex.Building {\n\t\t\tcontinue\n\t\t}\n\t\tclaimed := parcels(t, r.entriesWhere(false), placeOfEntry)\n", "layouts"),
+		"\t\tclaimed := parcels(t, r.entriesWhere(false), placeOfEntry)\n",
+		"\t\tif t.layout.Stage == globalindex.Building {\n\t\t\tcontinue\n\t\t}\n\t\tclaimed := parcels(t, "+
+			"r.entriesWhere(false), placeOfEntry)\n", "layouts"),
 	foundInIndexes("keys-are-taken-without-a-complete-layout", indexClaims,
 		"case x.At(globalindex.Filled, globalindex.Ready) == nil:", "case false:", "layouts"),
 	foundInIndexes("acknowledgment-removes-newer-changes", indexChanges,

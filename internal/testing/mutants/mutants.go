@@ -93,7 +93,13 @@ func (m *Mutant) parts() []Mutant {
 
 // All returns every mutant, those of one package together.
 func All() []Mutant {
-	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, recurringMutants, walMutants, fleetMutants, joinMutants, onDemandMutants, backupMutants, unloadMutants, batchMutants, damageMutants, diagnosisMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, leaseMutants, togetherMutants, attemptMutants, directMutants, seriesMutants, operatorMutants, operatorIndexMutants, commandMutants, modelMutants, tableModelMutants, editMutants, functionMutants, deployMutants, historyMutants, indexMutants, contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants, restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants)
+	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, recurringMutants, walMutants,
+		fleetMutants, joinMutants, onDemandMutants, backupMutants, unloadMutants, batchMutants, damageMutants,
+		diagnosisMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, leaseMutants,
+		togetherMutants, attemptMutants, directMutants, seriesMutants, operatorMutants, operatorIndexMutants, commandMutants,
+		modelMutants, tableModelMutants, editMutants, functionMutants, deployMutants, historyMutants, indexMutants,
+		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
+		restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants)
 }
 
 // Find returns the mutant of that name.

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// importDuplicates imports some keys that are taken and one key twice, all into one object. The dry run and the import must report exactly those lines.
+// importDuplicates imports some keys that are taken and one key twice, all into one object. The dry run and the import
+// must report exactly those lines.
 func (r *run) importDuplicates(object string, taken []place) {
 	in, want := &input{mode: "replace"}, []string(nil)
 	add := func(text, where string) {
@@ -15,7 +16,8 @@ func (r *run) importDuplicates(object string, taken []place) {
 		e.Text = text
 		in.rows = append(in.rows, recordOf(object, e))
 		if where != "" {
-			want = append(want, fmt.Sprintf(`line %d: global index "text": .*%s.* %s\n`, len(in.rows), regexp.QuoteMeta(textMark.FindString(text)), where))
+			want = append(want, fmt.Sprintf(`line %d: global index "text": .*%s.* %s\n`,
+				len(in.rows), regexp.QuoteMeta(textMark.FindString(text)), where))
 		}
 	}
 	free := r.newEntry(1, 0).Text
@@ -55,7 +57,8 @@ func (r *run) rehearseRestore(args []string, after world) {
 	r.same("the data after a dry run", r.read(), r.now)
 }
 
-// deleteDuplicates deletes the rows outside a selection whose keys a restore has brought back. The fleet must list each of them first.
+// deleteDuplicates deletes the rows outside a selection whose keys a restore has brought back. The fleet must list each
+// of them first.
 func (r *run) deleteDuplicates(restored selection) {
 	owners := r.now.owners()
 	for _, name := range keysOf(r.now) {

@@ -1,5 +1,6 @@
-// Package platform runs a fleet as an autoscaler or an orchestrator does. It knows only readiness, SIGTERM, exit codes and a grace period,
-// and never calls the admin API. The simulator and the chaos test each provide a [Cloud] with the machines, and check the invariants.
+// Package platform runs a fleet as an autoscaler or an orchestrator does. It knows only readiness, SIGTERM, exit codes
+// and a grace period, and never calls the admin API. The simulator and the chaos test each provide a [Cloud] with the
+// machines, and check the invariants.
 //
 // A Platform polls its cloud from one goroutine, so it is as deterministic as that cloud.
 package platform
@@ -130,7 +131,10 @@ func (p *Platform) launch(count int, replaced []*Machine) (added []*Machine) {
 				inZone[m.Zone]++
 			}
 		}
-		m := &Machine{Number: p.launched + 1, Address: p.freeAddress(), Zone: slices.Index(inZone, slices.Min(inZone)), Founder: p.launched < p.Min}
+		m := &Machine{
+			Number: p.launched + 1, Address: p.freeAddress(), Zone: slices.Index(inZone, slices.Min(inZone)),
+			Founder: p.launched < p.Min,
+		}
 		p.launched++
 		p.machines, added = append(p.machines, m), append(added, m)
 	}
@@ -275,7 +279,8 @@ func (p *Platform) await(done func() bool) {
 		if p.crashAt != 0 && p.cloud.Now() >= p.crashAt {
 			p.crash()
 		}
-		if p.fail(p.cloud.Sleep(pollEvery)); p.err != nil {
+		p.fail(p.cloud.Sleep(pollEvery))
+		if p.err != nil {
 			return
 		}
 		for _, m := range p.Machines() {

@@ -8,20 +8,23 @@ import (
 // An Action is a change of the machines.
 type Action string
 
-// The actions. BlueGreen and Surge replace every machine, and so does ScaleIn after ScaleOut if Max is at least twice Min.
+// The actions. BlueGreen and Surge replace every machine, and so does ScaleIn after ScaleOut if Max is at least twice
+// Min.
 const (
 	BlueGreen Action = "blue/green" // start as many new machines, and stop all old ones at once when those are ready
 	Surge     Action = "surge"      // the same for one machine after another
 	ScaleOut  Action = "scale out"  // grow to Max machines
 	ScaleIn   Action = "scale in"   // shrink to Min machines, by stopping the oldest ones at once
-	Reclaim   Action = "reclaim"    // stop some or all machines, and start their successors some seconds later, as with spot instances
-	Abort     Action = "abort"      // start some machines, and stop them again whether they are ready or not
+	// Stop some or all machines, and start their successors some seconds later, as with spot instances.
+	Reclaim Action = "reclaim"
+	Abort   Action = "abort" // start some machines, and stop them again whether they are ready or not
 )
 
 // A Step is an action and its circumstances.
 type Step struct {
-	Action     Action
-	EarlyDNS   bool          // the join names point at new machines before those start; otherwise only when the old ones are gone
+	Action Action
+	// The join names point at new machines before those start; otherwise only when the old ones are gone.
+	EarlyDNS   bool
 	Crash      bool          // a random machine crashes
 	CrashAfter time.Duration // this long after the first SIGTERM, or after the starts of ScaleOut
 	LoseDisks  bool          // a machine that crashes or fails to leave loses its disk, if that is expendable

@@ -36,8 +36,8 @@ type clubAnswer struct {
 // formerMember returns the member that has left a club.
 func formerMember(name string) club.Member { return club.Member{Email: "former@" + name, City: "Oslo"} }
 
-// The global indexes of a release keep serving or are completed, and its transaction functions are applied once. Changed
-// leases and home zones stay as they were.
+// The global indexes of a release keep serving or are completed, and its transaction functions are applied once.
+// Changed leases and home zones stay as they were.
 func TestDataOfClubs(t *testing.T) {
 	t.Parallel()
 	for _, r := range From(t, 6) {
@@ -125,7 +125,8 @@ func (f *testFleet) checkClub(name string, want *clubAnswer) {
 	for _, node := range f.nodes {
 		got, err := club.Second.Read.Call(ctx, node, name, group.None{}, group.AnyMember())
 		if err != nil || got != (club.Club{Cents: want.Cents, Members: len(want.Members)}) {
-			t.Errorf("%s on %s is %+v, %v; want %d cents and %d members", name, node.Name(), got, err, want.Cents, len(want.Members))
+			t.Errorf("%s on %s is %+v, %v; want %d cents and %d members",
+				name, node.Name(), got, err, want.Cents, len(want.Members))
 		}
 	}
 	if c, err := f.nodes[0].GroupConfig(ctx, name); err != nil || c.LeaseDrift != want.LeaseDrift {
@@ -143,10 +144,12 @@ func (f *testFleet) checkClub(name string, want *clubAnswer) {
 
 func (f *testFleet) checkUniqueKey(owner string, m club.Member) {
 	t := f.t
-	if hit, _, err := club.Second.ByEmail.Get(t.Context(), f.nodes[1], m.Email); err != nil || hit.Object != owner || hit.Row != m {
+	if hit, _, err := club.Second.ByEmail.Get(t.Context(), f.nodes[1], m.Email); err != nil || hit.Object != owner ||
+		hit.Row != m {
 		t.Errorf("the lookup of %s finds %+v, %v", m.Email, hit, err)
 	}
-	if _, err := club.Second.Join.Call(t.Context(), f.nodes[2], "newcomer", []club.Member{m}); !errors.Is(err, group.ErrDuplicate) {
+	if _, err := club.Second.Join.Call(t.Context(), f.nodes[2], "newcomer", []club.Member{m}); !errors.Is(err,
+		group.ErrDuplicate) {
 		t.Errorf("another club takes %s: %v", m.Email, err)
 	}
 }
@@ -161,7 +164,8 @@ func (f *testFleet) checkIndexes(clubs map[string]*clubAnswer) {
 		}
 	}
 	for name, index := range map[string]group.GlobalRange[string, club.Member]{
-		"email": p.ByEmail.From(""), "city": p.ByCity.From(""), "badge": p.ByBadge.From(""), "word": p.ByWord.Prefix("badge of "),
+		"email": p.ByEmail.From(""), "city": p.ByCity.From(""), "badge": p.ByBadge.From(""),
+		"word": p.ByWord.Prefix("badge of "),
 	} {
 		await(t, func() error {
 			got := make(map[group.Hit[club.Member]]int)

@@ -107,7 +107,9 @@ func (s *clubScript) awaitIndex(name string, is func(view.GlobalIndex) bool) {
 
 func (s *clubScript) awaitStalledBuilds() {
 	for _, name := range []string{"badge", "word"} {
-		s.awaitIndex(name, func(x view.GlobalIndex) bool { return x.State == view.IndexBuilding && x.Entries > 0 && x.Waits != "" })
+		s.awaitIndex(name, func(x view.GlobalIndex) bool {
+			return x.State == view.IndexBuilding && x.Entries > 0 && x.Waits != ""
+		})
 	}
 }
 
@@ -141,7 +143,8 @@ func (s *clubScript) giveHomes(prefix string) {
 	}
 }
 
-// leaveFunctions leaves transaction functions at each stage. The names of the clubs decide which requests wait, see isHeld.
+// leaveFunctions leaves transaction functions at each stage. The names of the clubs decide which requests wait, see
+// isHeld.
 func (s *clubScript) leaveFunctions(prefix string) {
 	s.commit(s.enrollment(prefix+"function/done/", "a", "b"))
 
@@ -167,7 +170,8 @@ func (s *clubScript) leaveFunctions(prefix string) {
 // enrollment opens two clubs, and notes what they have once the enrollment has committed.
 func (s *clubScript) enrollment(prefix, payer, joined string) club.Enrollment {
 	e := club.Enrollment{
-		Key: "enroll", Payer: s.open(prefix+payer, 0), Club: s.open(prefix+joined, 0), Member: club.Member{Email: "new@" + prefix, City: "Oslo"},
+		Key: "enroll", Payer: s.open(prefix+payer, 0), Club: s.open(prefix+joined, 0),
+		Member: club.Member{Email: "new@" + prefix, City: "Oslo"},
 	}
 	s.Clubs[e.Payer], s.Clubs[e.Club] = &clubAnswer{Cents: 99}, &clubAnswer{Cents: 101, Members: []club.Member{e.Member}}
 	return e
@@ -188,7 +192,8 @@ func (s *clubScript) abandon(e club.Enrollment, waitsFor string) {
 	s.Undecided = append(s.Undecided, e)
 }
 
-// hold takes a hold, as a function does after several conflicts, and waits until the request that would end it is stalled.
+// hold takes a hold, as a function does after several conflicts, and waits until the request that would end it is
+// stalled.
 func (s *clubScript) hold(name string) {
 	r := protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID(typedef.HoldID(1)), Number: uint64(protocol.Hold)}
 	must(s.t, s.poster.Post(s.t.Context(), coordinator.Address{Name: name}, r)[0].Err)

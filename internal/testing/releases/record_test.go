@@ -289,7 +289,8 @@ func checkStorage(t *testing.T, work string) {
 // linePerItem encodes answers with a line for each group and step.
 func linePerItem(a answers) []byte {
 	text := string(encode(a))
-	for _, start := range []string{`{"Group":`, `{"Name":`, `"Bulk":`, `"Limits":`, `"Retries":`, `"Writes":`, `"Later":`, `"Moments":`, `"Rewinds":`, `{"Key":`, `{"Email":`} {
+	for _, start := range []string{`{"Group":`, `{"Name":`, `"Bulk":`, `"Limits":`, `"Retries":`, `"Writes":`, `"Later":`,
+		`"Moments":`, `"Rewinds":`, `{"Key":`, `{"Email":`} {
 		text = strings.ReplaceAll(text, start, "\n"+start)
 	}
 	return []byte(text + "\n")

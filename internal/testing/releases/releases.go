@@ -76,7 +76,8 @@ func From(t testing.TB, first int) []Release {
 }
 
 // Build builds a program of the release from the git history, such as ./cmd/fleetd, and returns its path. It skips the test in a source
-// archive, and in a shallow clone that lacks the commit. The directories in todays, relative to the module's root, replace those of the release.
+// archive, and in a shallow clone that lacks the commit. The directories in todays, relative to the module's root,
+// replace those of the release.
 func (r Release) Build(t testing.TB, program string, todays ...string) string {
 	t.Helper()
 	root, source := Root(t), t.TempDir()

@@ -22,13 +22,16 @@ func (g *replicaSet) try(t typedef.Trial) (typedef.TrialAnswer, bool) {
 	s.Guard = &tracer{trace: newTrace(io.Discard)}
 	defer func() { s.Guard = guard }()
 	var claims *globalindex.Claims
-	l := g.withIndexes(trial.Leader{Rules: g.version, Created: s.Created, Members: g.members, History: g.policy, Claims: &claims})
+	l := g.withIndexes(trial.Leader{
+		Rules: g.version, Created: s.Created, Members: g.members, History: g.policy, Claims: &claims,
+	})
 	for {
 		run := t
 		run.Steps = slices.Clone(t.Steps)
 		a, _, err := s.Try(l, g.now, run)
 		if err != nil || !g.refuses(claims, l.Verdicts) {
-			g.logf("  %s tries in mode %d: status %d, %s, seen %x, %s", g.name, t.Mode, a.Status, show(a.Result), a.Seen, showError(err))
+			g.logf("  %s tries in mode %d: status %d, %s, seen %x, %s",
+				g.name, t.Mode, a.Status, show(a.Result), a.Seen, showError(err))
 			return a, err == nil && (a.Status == typedef.Answered || a.Status == typedef.Failed)
 		}
 	}
@@ -82,7 +85,9 @@ func (g *replicaSet) runFunction() {
 	if g.oneIn(2) {
 		keeper, key := pick(g.world, append(others, g)...), "key"+strconv.Itoa(g.below(8))
 		keeper.try(typedef.Trial{Mode: typedef.LookUp, Key: key})
-		steps = append(steps, typedef.Step{Group: keeper.name, Type: typeName, Query: true, Role: typedef.KeepsValue, Key: key, Value: []byte("value")})
+		steps = append(steps, typedef.Step{
+			Group: keeper.name, Type: typeName, Query: true, Role: typedef.KeepsValue, Key: key, Value: []byte("value"),
+		})
 	}
 	if g.oneIn(4) {
 		absent := typedef.Step{Group: "z", Type: typeName, Query: true, Role: typedef.Absent}
@@ -111,7 +116,8 @@ func (g *replicaSet) commitFunction(steps typedef.Steps, others []*replicaSet) {
 // holdObject takes a hold or renews it. Often a function follows, whose commit takes the place of the hold.
 func (g *replicaSet) holdObject() {
 	r := protocol.Request{
-		Kind: protocol.RequestPrepare, ID: protocol.ID(typedef.HoldID(g.random.Uint64())), Number: uint64(protocol.Hold), Brief: g.oneIn(3),
+		Kind: protocol.RequestPrepare, ID: protocol.ID(typedef.HoldID(g.random.Uint64())), Number: uint64(protocol.Hold),
+		Brief: g.oneIn(3),
 	}
 	if holder := g.leader.Ledger.Holder(); holder.IsHold() {
 		r.ID[0] |= typedef.RenewedHold

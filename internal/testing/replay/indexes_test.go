@@ -96,7 +96,9 @@ func (g *replicaSet) queryIndex(q globalindex.Inquiry) []byte {
 }
 
 func (g *replicaSet) requestIndex(q globalindex.Inquiry) {
-	g.request(protocol.Request{Kind: protocol.RequestIndex, Brief: q.Probe != nil, Body: globalindex.InquiryFormat.Append(nil, q)}, nil)
+	g.request(protocol.Request{
+		Kind: protocol.RequestIndex, Brief: q.Probe != nil, Body: globalindex.InquiryFormat.Append(nil, q),
+	}, nil)
 }
 
 // sendToIndexes fetches a batch and acknowledges it, as the object's effect or the keeper does.
@@ -135,7 +137,9 @@ func (g *replicaSet) probeIndex() {
 	case 0:
 		g.requestIndex(globalindex.Inquiry{Probe: probe})
 	case 1:
-		g.queryIndex(globalindex.Inquiry{Audit: &globalindex.Audit{Shape: probe.Shape, Own: probe.Shape.Unique && g.oneIn(2)}})
+		g.queryIndex(globalindex.Inquiry{Audit: &globalindex.Audit{
+			Shape: probe.Shape, Own: probe.Shape.Unique && g.oneIn(2),
+		}})
 	case 2:
 		all, err := rsm.ReadUniqueKeys(bytes.NewReader(g.snapshot(g.leader)), g.name, g.declaredIndexes())
 		g.must(err)

@@ -42,7 +42,8 @@ var config = group.Config{SessionTTL: time.Minute, MaxSessions: 12}
 func (g *replicaSet) newIdentity() program.Identity {
 	g.lastID++
 	return program.Identity{
-		Group: ident.GroupID(100) + g.lastID, Name: g.name, Created: g.now, Type: g.typeOf(g.build), Guard: &tracer{trace: g.trace},
+		Group: ident.GroupID(100) + g.lastID, Name: g.name, Created: g.now, Type: g.typeOf(g.build),
+		Guard:      &tracer{trace: g.trace},
 		KnownRules: lastVersion, InFleet: g.inFleet, IndexLimits: g.indexLimits,
 	}
 }

@@ -72,7 +72,10 @@ func (g *replicaSet) prepare(id protocol.ID, steps typedef.Steps, names []string
 		return
 	}
 	own, _ := steps.Of(names[0])
-	r := protocol.Request{Kind: protocol.RequestPrepare, ID: id, Name: g.name, Reply: string(own[0].Hold), Body: typedef.StepsFormat.Append(nil, own)}
+	r := protocol.Request{
+		Kind: protocol.RequestPrepare, ID: id, Name: g.name, Reply: string(own[0].Hold),
+		Body: typedef.StepsFormat.Append(nil, own),
+	}
 	if g.oneIn(10) { // as a leader of release 5 asks
 		r.Number, r.Brief = uint64(protocol.Parallel), true
 	}

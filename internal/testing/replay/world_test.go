@@ -82,7 +82,8 @@ var events = []event{
 	{"tick", 4, (*replicaSet).tick},
 }
 
-// globalEvents happen only from firstGlobalSeed on, so that the histories of the earlier seeds stay as they were recorded.
+// globalEvents happen only from firstGlobalSeed on, so that the histories of the earlier seeds stay as they were
+// recorded.
 var globalEvents = []event{
 	{"function", 16, (*replicaSet).runFunction},
 	{"hold object", 4, (*replicaSet).holdObject},

@@ -56,7 +56,8 @@ func newIdle(t *testing.T, size float64, release4 int) *weighed {
 
 func newIdleOn(t *testing.T, nodes int, size float64, release4 int) *weighed {
 	p := modelPlan(1)
-	p.Faults, p.Size.Nodes, p.zones, p.latency, p.sync, p.release4 = 0, nodes, 1, 200*time.Microsecond, time.Millisecond, release4
+	p.Faults, p.Size.Nodes, p.zones, p.latency, p.sync, p.release4 = 0, nodes, 1, 200*time.Microsecond,
+		time.Millisecond, release4
 	p.config.SnapshotLeast, p.config.UnloadAfter, p.settle = 1000, 5*time.Second, time.Hour
 	w := &weighed{modeled: modeled{fleetRun: newWorld(p).newFleet()}, t: t}
 	t.Cleanup(w.destroy)
@@ -165,7 +166,8 @@ func TestHazard306_TheWorkOfAMove(t *testing.T) {
 			return err
 		})
 		w.Wait(15 * time.Second)
-		if loads := w.work().loads - was.loads; loads > 2*idleGroups { // half of all members leave, and are loaded to be deleted
+		// Half of all members leave, and are loaded to be deleted.
+		if loads := w.work().loads - was.loads; loads > 2*idleGroups {
 			t.Errorf("%d members were loaded", loads)
 		}
 		w.empty(true)

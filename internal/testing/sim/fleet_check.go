@@ -131,7 +131,8 @@ func (f *fleetRun) reportsNoProblem(ctx context.Context, _ *machine, api *fleet.
 	for _, p := range s.Problems {
 		switch {
 		case p.Kind == "identity" && f.plan.Faults&Copy != 0: // somebody did start a copy
-		case p.Kind == "join_list_outdated" && f.joinListLeadsNowhere(p.Thing): // the listed machines have moved or were replaced
+		case p.Kind == "join_list_outdated" && f.joinListLeadsNowhere(p.Thing):
+			// The listed machines have moved or were replaced.
 		case p.Kind == "catalog_recovered_twice" && f.plan.recovers: // shown for an hour
 		case p.Kind == "fields_unknown" && f.plan.objects(): // a node was rolled back
 		case p.Kind == "fields_dropped" && f.plan.objects() && f.restoredBlank(p.Thing):
@@ -146,7 +147,9 @@ func (f *fleetRun) reportsNoProblem(ctx context.Context, _ *machine, api *fleet.
 // joinListLeadsNowhere reports whether no machine has an address on the join list of the named one.
 func (f *fleetRun) joinListLeadsNowhere(name string) bool {
 	return slices.ContainsFunc(f.machines, func(m *machine) bool {
-		return m.name == name && !slices.ContainsFunc(m.gossip.joinAddrs(), func(addr string) bool { return f.machineAt(addr) != nil })
+		return m.name == name && !slices.ContainsFunc(m.gossip.joinAddrs(), func(addr string) bool {
+			return f.machineAt(addr) != nil
+		})
 	})
 }
 

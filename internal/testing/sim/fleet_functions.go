@@ -50,7 +50,9 @@ func (s contended) Err() error {
 func (s contended) Start(jobs ...func(functions.Node)) (wait func()) {
 	left := len(jobs)
 	for _, job := range jobs {
-		s.anywhere(func(_ context.Context, p *process, api *fleet.Node) { job(functions.Node{Node: api, Exec: p}) }, func() { left-- })
+		s.anywhere(func(_ context.Context, p *process, api *fleet.Node) { job(functions.Node{Node: api, Exec: p}) }, func() {
+			left--
+		})
 	}
 	return func() {
 		if left > 0 && !s.runUntil(s.now+int64(20*time.Minute), func() bool { return left == 0 }) {

@@ -35,7 +35,9 @@ type sight struct {
 }
 
 func newFleetGossip(m *machine, c gossip.Config) *fleetGossip {
-	g := &fleetGossip{m: m, began: m.f.now, config: c, self: c.Meta, said: []gossip.Meta{c.Meta}, seen: make(map[ident.NodeID]*sight)}
+	g := &fleetGossip{
+		m: m, began: m.f.now, config: c, self: c.Meta, said: []gossip.Meta{c.Meta}, seen: make(map[ident.NodeID]*sight),
+	}
 	g.next(0)
 	return g
 }

@@ -51,8 +51,9 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 10162024},   // the last report of a former peer counted for so long that a link to a dead node was avoided
 		{Fleets, 10160628},   // the only member of a shrinking group's target was damaged, and the planner proposed an empty target
 		{Fleets, 746331494},  // the target without a damaged member still named a node that the catalog had dropped
-		{Fleets, 730101799},  // an erase compared only 32 bits of member IDs, and skipped a member that a recovered catalog had added
-		{Groups, 730107378},  // a learner rightly replaced an entry that a later term had committed without it
+		// An erase compared only 32 bits of member IDs, and skipped a member that a recovered catalog had added.
+		{Fleets, 730101799},
+		{Groups, 730107378}, // a learner rightly replaced an entry that a later term had committed without it
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute

@@ -213,7 +213,8 @@ func (l *memberLog) append(entries []wal.Entry) {
 	}
 }
 
-// replacedCopies counts the cases that replacedCommitted allows. They are rare, so a run may have only maxReplacedCopies.
+// replacedCopies counts the cases that replacedCommitted allows. They are rare, so a run may have only
+// maxReplacedCopies.
 const replacedCopies, maxReplacedCopies = "committed entries replaced outside their quorum", 4
 
 // replacedCommitted checks a replica that has just given up its copy of a committed entry. Raft allows that in one
@@ -224,7 +225,8 @@ func (l *memberLog) replacedCommitted(index uint64) {
 	unaware := l.state.Term < g.knownIn[index-1] && l.state.Commit < index
 	counts[replacedCopies]++
 	if !unaware || !g.quorumHolds(nil, index, g.at(index).chain) || counts[replacedCopies] > maxReplacedCopies {
-		g.w.violate(Kept, "member %d of group %d replaces entry %d, which is committed; on disks: %s", l.id, g.id, index, g.onDisks())
+		g.w.violate(Kept, "member %d of group %d replaces entry %d, which is committed; on disks: %s",
+			l.id, g.id, index, g.onDisks())
 	}
 }
 

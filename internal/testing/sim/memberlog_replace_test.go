@@ -25,12 +25,16 @@ func TestWhoMayReplaceACommittedEntry(t *testing.T) {
 		g := w.newGroup(9, "g", []engine.Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}, {Member: 3, Node: 3}})
 		var l *memberLog
 		for _, id := range c.holders {
-			l = &memberLog{g: g, n: &node{id: ident.NodeID(id)}, id: id, state: wal.State{Term: 6}, base: 1, baseTerm: 1, baseChain: g.at(1).chain}
+			l = &memberLog{
+				g: g, n: &node{id: ident.NodeID(id)}, id: id, state: wal.State{Term: 6}, base: 1, baseTerm: 1,
+				baseChain: g.at(1).chain,
+			}
 			g.logs = append(g.logs, l)
 			l.append([]wal.Entry{{Index: 2, Term: 6}})
 		}
 		g.newest = 9
-		if g.commitTo(2, l.n); w.failure != nil {
+		g.commitTo(2, l.n)
+		if w.failure != nil {
 			t.Fatal(w.failure)
 		}
 		l.state = c.state

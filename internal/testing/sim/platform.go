@@ -10,8 +10,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/platform"
 )
 
-// In a run on a platform, package platform replaces the machines of a fleet while the usual clients call it. platform_cloud.go provides the
-// machines, and platform_check.go has the invariants that other runs lack.
+// In a run on a platform, package platform replaces the machines of a fleet while the usual clients call it.
+// platform_cloud.go provides the machines, and platform_check.go has the invariants that other runs lack.
 
 // platformRun is such a run.
 type platformRun struct {
@@ -79,7 +79,8 @@ func (w *world) newPlatformRun(c platform.Config, runbook bool) *platformRun {
 func (r *platformRun) drawStep() platform.Step {
 	s := platform.Step{EarlyDNS: r.chance(50), Crash: r.chance(30), LoseDisks: r.chance(60)}
 	s.CrashAfter = time.Duration(r.about(pick(r.random, 0, 200*time.Millisecond, time.Second)))
-	s.Action = pick(r.random, platform.BlueGreen, platform.BlueGreen, platform.Surge, platform.ScaleOut, platform.Reclaim, platform.Abort)
+	s.Action = pick(r.random, platform.BlueGreen, platform.BlueGreen, platform.Surge, platform.ScaleOut, platform.Reclaim,
+		platform.Abort)
 	if len(r.machines) > 6 || len(r.machines) > r.driver.Min && r.chance(60) { // large fleets are slow to simulate
 		s.Action = platform.ScaleIn
 	}
@@ -87,7 +88,8 @@ func (r *platformRun) drawStep() platform.Step {
 		s.ShortGrace = 1 + time.Duration(r.about(time.Second))
 	}
 	if !r.runbook && s.Action == platform.Reclaim {
-		s.EarlyDNS = false // all members may be down, and then only JoinOnly keeps a list of new machines from founding a fleet
+		// All members may be down, and then only JoinOnly keeps a list of new machines from founding a fleet.
+		s.EarlyDNS = false
 	}
 	return s
 }
@@ -179,7 +181,8 @@ func (r *platformRun) describeMachines() (s string) {
 			continue
 		}
 		s += fmt.Sprintf("\n  %v is node %d in %s: up=%v, discarded=%v, listed=%v, %v (%s), %d replicas",
-			in.spec, in.node.id, in.zone, in.node.up, in.node.gone, listed, n.State, n.Reason, r.catalog.machine.NumHosted(in.node.id))
+			in.spec, in.node.id, in.zone, in.node.up, in.node.gone, listed, n.State, n.Reason,
+			r.catalog.machine.NumHosted(in.node.id))
 		if in.stop != nil {
 			s += fmt.Sprintf("; SIGTERM at %.3f s, %+v, error: %v", float64(in.stop.began)/1e9, in.stop.progress, in.stop.err)
 		} else if in.serves() {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// drainLimit is how long a stop may take while nothing hinders it. It is below the purge time, the cooldown of a move, and the time for which
-	// a restarted node is distrusted, so a leave that waits for any of them fails.
+	// drainLimit is how long a stop may take while nothing hinders it. It is below the purge time, the cooldown of a move,
+	// and the time for which a restarted node is distrusted, so a leave that waits for any of them fails.
 	drainLimit = 25 * time.Second
 	// faultShadow is how long after a fault calls may still fail.
 	faultShadow = 10 * time.Second
@@ -34,7 +34,8 @@ func (r *platformRun) checkMachines() {
 		case in.succeeded():
 			r.checkUnlisted(in)
 		case in.node.up && r.now-max(in.stop.began, r.hinderedAt) > int64(drainLimit):
-			r.violate(Drains, "node %d has had room for %s, and has not left%s%s", in.node.id, drainLimit, r.describeMachines(), r.describeNeed(in.node))
+			r.violate(Drains, "node %d has had room for %s, and has not left%s%s",
+				in.node.id, drainLimit, r.describeMachines(), r.describeNeed(in.node))
 		}
 	}
 }
@@ -47,7 +48,8 @@ func (r *platformRun) faulty() bool {
 	})
 }
 
-// hindered reports whether a drain may have to wait. A machine that is lost for good is no excuse once it has a successor.
+// hindered reports whether a drain may have to wait. A machine that is lost for good is no excuse once it has a
+// successor.
 func (r *platformRun) hindered() bool {
 	staying := 0
 	for _, in := range r.instances {
@@ -88,7 +90,8 @@ func (r *platformRun) checkUnlisted(in *instance) {
 	}
 }
 
-// checkQuorums checks the stop of a node without LeaveOnShutdown. Such a node does not wait for room, so it must have had room all the time.
+// checkQuorums checks the stop of a node without LeaveOnShutdown. Such a node does not wait for room, so it must have
+// had room all the time.
 func (r *platformRun) checkQuorums(in *instance, timedOut bool) {
 	g := r.dependent(in.node, func(other *node) bool { return other.up })
 	switch {
@@ -96,11 +99,13 @@ func (r *platformRun) checkQuorums(in *instance, timedOut bool) {
 	case r.hinderedAt >= in.stop.began || timedOut && r.now-in.stop.began < int64(drainLimit):
 		r.result.Counts["quorums lost for lack of time or room"]++ // the platform limits the attempts for each machine
 	default:
-		r.violate(Drains, "node %d stops, and takes the quorum of %s%s\n%s", in.node.id, g.name, r.describeMachines(), g.describe())
+		r.violate(Drains, "node %d stops, and takes the quorum of %s%s\n%s",
+			in.node.id, g.name, r.describeMachines(), g.describe())
 	}
 }
 
-// voterSets returns the sets of voters of which the group needs a majority: by its committed configuration, and by later ones on any disk.
+// voterSets returns the sets of voters of which the group needs a majority: by its committed configuration, and by
+// later ones on any disk.
 func (g *groupModel) voterSets() [][]consensus.Member {
 	committed := &g.configs[len(g.configs)-1]
 	sets := [][]consensus.Member{committed.config.Voters, committed.config.Outgoing}
@@ -114,7 +119,8 @@ func (g *groupModel) voterSets() [][]consensus.Member {
 	return sets
 }
 
-// dependent returns a group in which n votes, and whose other voters on nodes that count are no majority. It returns nil if there is none.
+// dependent returns a group in which n votes, and whose other voters on nodes that count are no majority. It returns
+// nil if there is none.
 func (r *platformRun) dependent(n *node, counts func(*node) bool) *groupModel {
 	for _, g := range r.groups {
 		if g.removed {
@@ -166,9 +172,11 @@ func (r *platformRun) unrepaired() *node {
 
 // awaitRepairs checks that the fleet replaces the replicas of lost machines without an operator.
 func (r *platformRun) awaitRepairs() {
-	for end := r.now + int64(r.plan.purgeAfter+time.Minute); r.failure == nil && r.unrepaired() != nil; r.wait(time.Second) {
+	for end := r.now + int64(r.plan.purgeAfter+time.Minute); r.failure == nil &&
+		r.unrepaired() != nil; r.wait(time.Second) {
 		if n := r.unrepaired(); r.now > end {
-			r.violate(Replaced, "the replicas of the lost node %d are not replaced%s%s", n.id, r.describeMachines(), r.describeNeed(n))
+			r.violate(Replaced, "the replicas of the lost node %d are not replaced%s%s",
+				n.id, r.describeMachines(), r.describeNeed(n))
 		}
 	}
 }
@@ -191,7 +199,8 @@ func (r *platformRun) probe() {
 		if in.stop == nil && (r.faultAt == 0 || began-r.faultAt > int64(faultShadow)) {
 			r.result.Counts["calls that had to succeed"]++
 			if _, err := r.answerOf(c, b, err); err != nil {
-				r.violate(Serves, "a command of %s through node %d: %v%s\n%s", c.name, in.node.id, err, r.describeMachines(), r.groupOf(name.group).describe())
+				r.violate(Serves, "a command of %s through node %d: %v%s\n%s",
+					c.name, in.node.id, err, r.describeMachines(), r.groupOf(name.group).describe())
 			}
 		}
 		r.answered(c, 0, b, err)

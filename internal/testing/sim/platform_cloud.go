@@ -14,7 +14,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/platform"
 )
 
-// An instance is a machine of the platform. The place of its node is its address, and no index: the run lists only the machines that exist.
+// An instance is a machine of the platform. The place of its node is its address, and no index: the run lists only the
+// machines that exist.
 type instance struct {
 	*machine
 	spec *platform.Machine
@@ -47,7 +48,8 @@ func (r *platformRun) adapt(m *machine, c *fleet.Config) {
 func (r *platformRun) Now() time.Duration { return time.Duration(r.now) }
 
 func (r *platformRun) Sleep(d time.Duration) error {
-	if r.wait(d); r.failure != nil {
+	r.wait(d)
+	if r.failure != nil {
 		return r.failure
 	}
 	return nil
@@ -169,7 +171,8 @@ const shortTTL, longTTL = 7 * time.Second, 15 * time.Second
 
 var joinList = [platform.JoinNames]string{"a.fleet.test:7946", "b.fleet.test:7946", "c.fleet.test:7946"}
 
-// joinNames has the DNS records of joinList. Processes that started before the last change see the cached records until those expire.
+// joinNames has the DNS records of joinList. Processes that started before the last change see the cached records until
+// those expire.
 type joinNames struct {
 	current, cached  [platform.JoinNames]int
 	changed, expires int64

@@ -55,8 +55,14 @@ func TestHazard390_APlatformReplacesMachines(t *testing.T) {
 		{name: "defaults", wanted: "leaves", step: blueGreen, ttl: shortTTL, defaults: true},
 		{name: "ordinary stop", wanted: "disks discarded without a leave", step: blueGreen, stays: true},
 		{name: "reclaim", wanted: "leaves that took over 12 s", step: platform.Step{Action: platform.Reclaim}},
-		{name: "short grace", wanted: "leaves that timed out", step: platform.Step{Action: platform.BlueGreen, ShortGrace: 100 * time.Millisecond}},
-		{name: "crash", wanted: "receivers of a move that crashed", step: platform.Step{Action: platform.BlueGreen, Crash: true, LoseDisks: true}},
+		{
+			name: "short grace", wanted: "leaves that timed out",
+			step: platform.Step{Action: platform.BlueGreen, ShortGrace: 100 * time.Millisecond},
+		},
+		{
+			name: "crash", wanted: "receivers of a move that crashed",
+			step: platform.Step{Action: platform.BlueGreen, Crash: true, LoseDisks: true},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if !c.paused {

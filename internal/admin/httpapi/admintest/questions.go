@@ -46,7 +46,10 @@ func (n *Node) Questions() api.Answers {
 			return view.NodeCheck{}, err
 		}
 		v := n.Fleet.Nodes[i]
-		return view.NodeCheck{Node: v.Name, Critical: len(n.AtRisk)+len(n.CheckProblems) > 0, Problems: n.CheckProblems, AtRisk: len(n.AtRisk), Groups: n.AtRisk, Leaders: v.Leaders}, nil
+		return view.NodeCheck{
+			Node: v.Name, Critical: len(n.AtRisk)+len(n.CheckProblems) > 0, Problems: n.CheckProblems, AtRisk: len(n.AtRisk),
+			Groups: n.AtRisk, Leaders: v.Leaders,
+		}, nil
 	})
 	answer(n, a, "DrainProgress", api.DrainProgress, func(about api.About) (view.DrainProgress, error) {
 		_, err := n.node(about.Node)

@@ -46,7 +46,8 @@ type Changes struct {
 	Remove []globalindex.Entry `msgpack:"r,omitempty"` // proofs
 	// Claim adds entries only for keys that no other object has an entry for. The result has those other entries.
 	Claim []globalindex.Entry `msgpack:"c,omitempty"`
-	// Join adds the entries of unique keys that move between objects, in any case and without a contest. It needs feature.TrackedKeys.
+	// Join adds the entries of unique keys that move between objects, in any case and without a contest. It needs
+	// feature.TrackedKeys.
 	Join []globalindex.Entry `msgpack:"j,omitempty"`
 	// Add adds entries in any case. With Unique, keys that other objects have entries for are contested from then on.
 	Add    []globalindex.Entry `msgpack:"a,omitempty"`
@@ -81,7 +82,8 @@ func write(meta group.Meta, s *State, c Changes) (rivals []Rival, err error) {
 	if c.Unique {
 		add = w.force
 	}
-	err = errors.Join(each(c.Remove, w.remove), each(c.Claim, w.claim), each(c.Join, w.join), each(c.Add, add), each(c.Twice, w.contest), each(c.Settle, w.settle))
+	err = errors.Join(each(c.Remove, w.remove), each(c.Claim, w.claim), each(c.Join, w.join), each(c.Add, add),
+		each(c.Twice, w.contest), each(c.Settle, w.settle))
 	return w.rivals, err
 }
 

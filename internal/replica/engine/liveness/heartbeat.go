@@ -36,7 +36,8 @@ func (h Heartbeat) Encode() []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(h.Clock))
 	b = append(binary.LittleEndian.AppendUint64(b, h.Synced), bit(h.Full), h.Rules)
 	b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals)
-	return append(b, bit(h.Short)|bit(h.Tight)<<1|bit(h.RefusesLoads)<<2|bit(h.Unheard)<<3|bit(h.Stopping)<<4|bit(h.Stopped)<<5)
+	return append(b, bit(h.Short)|bit(h.Tight)<<1|bit(h.RefusesLoads)<<2|bit(h.Unheard)<<3|
+		bit(h.Stopping)<<4|bit(h.Stopped)<<5)
 }
 
 // AboutLinks returns what was appended to an encoded heartbeat.

@@ -142,8 +142,9 @@ func (r *record) ifRecent(d *trial.Draft) *record {
 	return r
 }
 
-// isOvertaken reports whether the object's time and index have moved on since the recorded commands, which may have stored them.
-// hold is the encoded hold whose place the commit takes. While that lasted, no command ran and the time stood still.
+// isOvertaken reports whether the object's time and index have moved on since the recorded commands, which may have
+// stored them. hold is the encoded hold whose place the commit takes. While that lasted, no command ran and the time
+// stood still.
 func (r *record) isOvertaken(d *trial.Draft, hold string) bool {
 	stayedHeld := hold != "" && hold == r.lock
 	return r.index != 0 && (d.HasRun() || r.index != d.Meta.Index && !stayedHeld)

@@ -113,7 +113,8 @@ func (rs *Records) Repeat(d *trial.Draft, steps typedef.Steps, hold string) (res
 	return results, at, err
 }
 
-// repeat prefers to run the calls again. They then have the time of the commit, and stream items get their numbers without a conflict.
+// repeat prefers to run the calls again. They then have the time of the commit, and stream items get their numbers
+// without a conflict.
 func (rs *Records) repeat(d *trial.Draft, steps typedef.Steps, hold string) (results [][]byte, at int, err error) {
 	ticket, before := steps[0].Ticket, d.LastingMark()
 	overtaken := false
@@ -136,7 +137,8 @@ func (rs *Records) repeat(d *trial.Draft, steps typedef.Steps, hold string) (res
 	case retryable.Is(err) && !steps[at].Query:
 		return nil, at, err
 	case hold == "" && (err != nil && steps[at].Role == typedef.Succeeded || r.metVerdict):
-		// A deadline may have passed, or a key may be free. With a hold, the record applies, so that a random answer cannot conflict forever.
+		// A deadline may have passed, or a key may be free. With a hold, the record applies, so that a random answer cannot
+		// conflict forever.
 		return nil, at, ErrConflict
 	case overtaken, d.Redo(&r.held) != nil:
 		return nil, at, ErrConflict
@@ -157,7 +159,8 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 		return typedef.TrialAnswer{Status: typedef.Forgotten}, nil
 	}
 	if r != nil && t.Mode == typedef.Check {
-		// Another pass over the function's objects may follow, and takes time in proportion to what has passed since the call.
+		// Another pass over the function's objects may follow, and takes time in proportion to what has passed since the
+		// call.
 		r.expires = d.Now + min(max(4*(d.Now-r.time), int64(checkTime)), int64(keepTime))
 		return typedef.TrialAnswer{Ticket: r.ticket}, nil
 	}
@@ -191,7 +194,8 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 		a, cause = last.forCaller(), last.err
 		a.Tracked, a.Keys, a.Ended = step.Tracked, last.keys, last.ended
 		if t.Listed && cause != nil {
-			a.Result = typedef.OutcomeFormat.Append(nil, typedef.Outcome{Failed: true, Failure: last.encoded, Answered: !retryable.Is(cause)})
+			a.Result = typedef.OutcomeFormat.Append(nil,
+				typedef.Outcome{Failed: true, Failure: last.encoded, Answered: !retryable.Is(cause)})
 		}
 		if known && (last.keys != nil || !step.Tracked && d.HasClaimed(before)) {
 			rs.all, r.parent = append(rs.all, parent), parent.ticket
@@ -229,7 +233,8 @@ func (r *record) takesShort(step *typedef.Step) bool {
 func (r *record) finish(d *trial.Draft, before trial.Mark) {
 	r.metVerdict = r.metVerdict || len(d.Refusals(before)) > 0
 	r.rowsOnly = r.index == 0 && d.State.Type.TypeName() == globalindex.ShardType
-	if r.reads.Rows.AddChanges(d.ChangedRows(before)); d.Ended() {
+	r.reads.Rows.AddChanges(d.ChangedRows(before))
+	if d.Ended() {
 		r.reads.Rows.AddAll()
 	}
 	r.held, r.time = d.Held(before, false), d.Now

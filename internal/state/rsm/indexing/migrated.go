@@ -18,9 +18,11 @@ func (s *Stage) maintainer(x globalindex.Shape) *globalindex.Declared {
 	return nil
 }
 
-// indexedKeys returns the keys that an index of an earlier form has for the old row of a change. computed are the keys of
-// that row after its migration, which may have changed them.
-func (s *Stage) indexedKeys(x *globalindex.Kept, d *globalindex.Declared, c *tables.Change, computed tables.KeySet) tables.KeySet {
+// indexedKeys returns the keys that an index of an earlier form has for the old row of a change. computed are the keys
+// of that row after its migration, which may have changed them.
+func (s *Stage) indexedKeys(
+	x *globalindex.Kept, d *globalindex.Declared, c *tables.Change, computed tables.KeySet,
+) tables.KeySet {
 	if len(c.Old) == 0 {
 		return nil
 	}
@@ -31,7 +33,9 @@ func (s *Stage) indexedKeys(x *globalindex.Kept, d *globalindex.Declared, c *tab
 		return nil
 	}
 	v := s.view()
-	indexed := !slices.ContainsFunc(computed, func(key []byte) bool { return v.rows.Get(entrySpace(x.Name), slices.Concat(key, c.Key)) == nil })
+	indexed := !slices.ContainsFunc(computed, func(key []byte) bool {
+		return v.rows.Get(entrySpace(x.Name), slices.Concat(key, c.Key)) == nil
+	})
 	if indexed && len(computed) == 1 && !d.Multi {
 		return computed
 	}

@@ -59,8 +59,8 @@ func hasKey(t *trial.Trial, key globalindex.Key) bool {
 	return len(v.rowsWith(key.Index, []byte(key.Key))) > 0
 }
 
-// AdoptIfNew lets the trial of an object that has no state yet follow the policy that its first entry will adopt. Otherwise the
-// trial would miss duplicates among its own rows.
+// AdoptIfNew lets the trial of an object that has no state yet follow the policy that its first entry will adopt.
+// Otherwise the trial would miss duplicates among its own rows.
 func (s *Stage) AdoptIfNew() {
 	if d := s.Draft; s.policy == nil && len(d.Data()) == 0 && !d.State.Ledger.Locked() {
 		s.adopt(s.fleet)

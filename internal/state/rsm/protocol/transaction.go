@@ -100,6 +100,6 @@ func (r *Request) SeriesOf() string {
 // TakesHold reports whether a request asks for a hold.
 func (r *Request) TakesHold() bool { return r.Kind == RequestPrepare && r.Number == uint64(Hold) }
 
-// RenewsHold reports whether a request asks for more time for a hold. The leader answers it without an entry: StatusDone,
-// StatusPending if it is the last renewal, or StatusBusy if the hold has ended.
+// RenewsHold reports whether a request asks for more time for a hold. The leader answers it without an entry:
+// StatusDone, StatusPending if it is the last renewal, or StatusBusy if the hold has ended.
 func (r *Request) RenewsHold() bool { return r.TakesHold() && r.Reply == string(r.ID[:]) }

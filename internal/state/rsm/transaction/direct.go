@@ -30,7 +30,9 @@ func (c *call) claimKey(l *Lock, r *protocol.Request) bool {
 	if r.ID == (protocol.ID{}) {
 		return true
 	}
-	first, err := l.Take(c.Context, &protocol.Request{Kind: protocol.RequestBegin, ID: r.ID, Brief: r.Brief, Previous: r.Previous}, protocol.HashOf(r.Body))
+	first, err := l.Take(c.Context, &protocol.Request{
+		Kind: protocol.RequestBegin, ID: r.ID, Brief: r.Brief, Previous: r.Previous,
+	}, protocol.HashOf(r.Body))
 	return first == nil && err == nil
 }
 
@@ -66,7 +68,8 @@ func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
 	if err := c.Refusal(); err != nil {
 		return protocol.Answer{}, err
 	}
-	if c.groups = own[0].Groups; len(own) < len(all) && c.stage.Draft.Leader.Verdicts != nil { // only a refused key needs them
+	// Only a refused key needs them.
+	if c.groups = own[0].Groups; len(own) < len(all) && c.stage.Draft.Leader.Verdicts != nil {
 		c.groups = all.Groups()
 	}
 	outcome := c.hold(&l, own)

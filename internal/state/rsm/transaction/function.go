@@ -98,16 +98,17 @@ func takesOver(it *protocol.Item, holder protocol.ID) bool {
 	return r.TakesOver(holder)
 }
 
-// ConfirmsFacts reports whether the lock of a coordinator relies on absent objects or on the keys of other objects. Such a transaction
-// takes effect when these are confirmed, which is before its decision. So nobody may read its coordinator meanwhile.
+// ConfirmsFacts reports whether the lock of a coordinator relies on absent objects or on the keys of other objects.
+// Such a transaction takes effect when these are confirmed, which is before its decision. So nobody may read its
+// coordinator meanwhile.
 func ConfirmsFacts(l *ledger.Ledger) bool {
 	lock, _ := LockOf(l, l.Holder())
 	steps, _ := typedef.StepsFormat.Borrow(lock.Steps)
 	return slices.ContainsFunc(steps, func(s typedef.Step) bool { return s.Role == typedef.Absent })
 }
 
-// StopsTime reports whether an entry must keep the time of the last one, because it only passes a hold or a coordinator's lock.
-// Queries pass these too, and must not see a later time than the commands that are about to commit.
+// StopsTime reports whether an entry must keep the time of the last one, because it only passes a hold or a
+// coordinator's lock. Queries pass these too, and must not see a later time than the commands that are about to commit.
 func StopsTime(l *ledger.Ledger, items []protocol.Item) bool {
 	holder := l.Holder()
 	if len(items) == 0 || !holder.IsHold() && !Coordinates(l) {
@@ -115,7 +116,8 @@ func StopsTime(l *ledger.Ledger, items []protocol.Item) bool {
 	}
 	for i := range items {
 		it := &items[i]
-		if it.Kind == protocol.ItemRequest && (protocol.KindOf(it) == protocol.RequestDecide || Resolves(it) == holder || takesOver(it, holder)) {
+		if it.Kind == protocol.ItemRequest &&
+			(protocol.KindOf(it) == protocol.RequestDecide || Resolves(it) == holder || takesOver(it, holder)) {
 			return false
 		}
 	}

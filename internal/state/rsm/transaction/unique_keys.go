@@ -15,10 +15,11 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
-// The steps of one object cannot always deal with a refused key by themselves. The transaction then fails in a way that no
-// idempotency key stores, and the caller's node sends it again.
+// The steps of one object cannot always deal with a refused key by themselves. The transaction then fails in a way that
+// no idempotency key stores, and the caller's node sends it again.
 
-var errNeedsFunction = fmt.Errorf("its steps depend on the unique keys of other objects: %w", globalindex.ErrUnavailable)
+var errNeedsFunction = fmt.Errorf("its steps depend on the unique keys of other objects: %w",
+	globalindex.ErrUnavailable)
 
 // The failures for that. A node of release 6 takes them for retryable errors.
 var (
@@ -30,8 +31,8 @@ func unapplied(err error) error {
 	return protocol.Retell(err.Error(), errors.Join(err, errorid.ErrUnapplied))
 }
 
-// Contended returns the outcome of a transaction that has met another write of a key. It cannot wait for that write, which may need
-// one of its locks.
+// Contended returns the outcome of a transaction that has met another write of a key. It cannot wait for that write,
+// which may need one of its locks.
 func Contended(step int) typedef.Outcome {
 	return typedef.Outcome{Failed: true, Step: step, Failure: contended}
 }
@@ -53,7 +54,8 @@ func (c *call) weighRefusals(steps typedef.Steps, o typedef.Outcome, since trial
 		o = Contended(o.Step)
 	case waits:
 		o = Conflict(o.Step)
-	case listed && feature.TrackedKeys.In(c.Rules) && (slices.ContainsFunc(met, c.outreaches) || !o.Failed && !d.KeepsClaimed(since)):
+	case listed && feature.TrackedKeys.In(c.Rules) &&
+		(slices.ContainsFunc(met, c.outreaches) || !o.Failed && !d.KeepsClaimed(since)):
 		o = typedef.Outcome{Failed: true, Step: o.Step, Failure: needsFunction}
 	default:
 		return o
@@ -63,8 +65,8 @@ func (c *call) weighRefusals(steps typedef.Steps, o typedef.Outcome, since trial
 	return o
 }
 
-// outreaches reports whether a key that a step has found taken matters beyond this object. Either the step has gone on, so the key
-// must stay taken until all objects are locked, or another step may free it.
+// outreaches reports whether a key that a step has found taken matters beyond this object. Either the step has gone on,
+// so the key must stay taken until all objects are locked, or another step may free it.
 func (c *call) outreaches(r trial.Refusal) bool {
 	owner := c.stage.Draft.Leader.Verdicts.Owners[r.Key]
 	return errors.Is(r.Err, group.ErrDuplicate) && (r.WentOn || slices.Contains(c.groups, owner))
@@ -80,8 +82,8 @@ func standIn(steps typedef.Steps) *typedef.Step {
 	return nil
 }
 
-// concludeOrdered is conclude for the coordinator of an ordered transaction. If that stands in for listed steps, their outcome
-// takes the place of its own, and the key does not store a conflict.
+// concludeOrdered is conclude for the coordinator of an ordered transaction. If that stands in for listed steps, their
+// outcome takes the place of its own, and the key does not store a conflict.
 func (c *call) concludeOrdered(l *Lock, o typedef.Outcome) []byte {
 	if !l.Taken() {
 		return c.conclude(l, o)

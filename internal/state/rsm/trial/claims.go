@@ -60,8 +60,8 @@ func (t *Trial) ForgetClaims(since Mark) {
 	t.claims, t.refusals = t.claims[:since.claims], t.refusals[:since.refusals]
 }
 
-// noteReliance is called after each command. If it has failed at its only key, and nothing before it has changed the object, it has taken
-// effect when that key was seen to be taken. Any other refusal must be confirmed.
+// noteReliance is called after each command. If it has failed at its only key, and nothing before it has changed the
+// object, it has taken effect when that key was seen to be taken. Any other refusal must be confirmed.
 func (t *Trial) noteReliance(before Mark, failed bool) {
 	met := t.Refusals(before)
 	for i := range met {
@@ -73,8 +73,8 @@ func (t *Trial) noteReliance(before Mark, failed bool) {
 	}
 }
 
-// GiveUpClaims is called if the commands since a mark have failed. If they have met a duplicate, their other keys become Vacant. To claim
-// these would make all commands that fail in this way queue for them.
+// GiveUpClaims is called if the commands since a mark have failed. If they have met a duplicate, their other keys
+// become Vacant. To claim these would make all commands that fail in this way queue for them.
 func (t *Trial) GiveUpClaims(since Mark) {
 	claims, met := t.claims[since.claims:], t.Refusals(since)
 	if len(claims) == 0 || t.IsTrial || !t.Has(feature.TrackedKeys) || t.Refused(since, tables.ErrDuplicate) == nil {
@@ -92,7 +92,8 @@ func (t *Trial) GiveUpClaims(since Mark) {
 func (d *Draft) Claimed(policy globalindex.Version) *globalindex.Claims {
 	var relied []globalindex.Claim
 	for _, r := range d.refusals {
-		if r.relied && errors.Is(r.Err, tables.ErrDuplicate) && !errors.Is(r.Err, globalindex.ErrSibling) && !d.IsTrial && d.Has(feature.TrackedKeys) {
+		if r.relied && errors.Is(r.Err, tables.ErrDuplicate) && !errors.Is(r.Err, globalindex.ErrSibling) && !d.IsTrial &&
+			d.Has(feature.TrackedKeys) {
 			relied = append(relied, r.Claim)
 		}
 	}

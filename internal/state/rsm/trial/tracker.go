@@ -8,8 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
-// A tracker notes what the calls of a transaction function do with unique keys. Only the function's caller knows what it has done
-// in other objects, so the caller decides which keys are refused, and asks the coordinator to confirm why.
+// A tracker notes what the calls of a transaction function do with unique keys. Only the function's caller knows what
+// it has done in other objects, so the caller decides which keys are refused, and asks the coordinator to confirm why.
 type tracker struct {
 	on      bool
 	refused []globalindex.Key
@@ -77,7 +77,8 @@ func compareKeys(a, b globalindex.Key) int {
 	return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Key, b.Key))
 }
 
-// ClaimKept ends the tracking, and claims the keys that the calls since a mark have taken and still have. It returns the first verdict.
+// ClaimKept ends the tracking, and claims the keys that the calls since a mark have taken and still have. It returns
+// the first verdict.
 func (t *Trial) ClaimKept(since Mark, moves []globalindex.Key) error {
 	taken := slices.Clone(t.claims[since.claims:])
 	t.TrackKeys(false)
@@ -99,7 +100,8 @@ func (t *Trial) keeps(c globalindex.Claim) bool {
 	return !t.ended && (c.Unrecorded || t.HasKey(t, c.Key))
 }
 
-// KeepsClaimed reports whether the object still has all keys that it has claimed since a mark. Its lock would not protect the others.
+// KeepsClaimed reports whether the object still has all keys that it has claimed since a mark. Its lock would not
+// protect the others.
 func (t *Trial) KeepsClaimed(since Mark) bool {
 	return !slices.ContainsFunc(t.claims[since.claims:], func(c globalindex.Claim) bool { return !t.keeps(c) })
 }

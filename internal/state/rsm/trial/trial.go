@@ -37,8 +37,8 @@ type State struct {
 	Early   *Early // may be nil
 }
 
-// Early is an entry that takes effect before it is committed, namely when its globalindex.Claims.Relied are confirmed. Only its
-// leader knows of it.
+// Early is an entry that takes effect before it is committed, namely when its globalindex.Claims.Relied are confirmed.
+// Only its leader knows of it.
 type Early struct {
 	Index   uint64
 	Changes []byte // of the rows

@@ -19,7 +19,8 @@ func (r *runner) check() {
 		r.fail("the calls have no serial order", "the longest order leads to%v, and cannot go on to\n    %s", w, stuck.What)
 	} else if posts := r.knownPosts(); len(posts) > 0 {
 		if stuck, w := r.order(posts); stuck != nil {
-			r.fail("an object's time or index goes backward", "the longest order leads to%v, and cannot go on to\n    %s", w, stuck.What)
+			r.fail("an object's time or index goes backward", "the longest order leads to%v, and cannot go on to\n    %s",
+				w, stuck.What)
 		}
 	}
 	for _, rec := range r.records {
@@ -126,7 +127,9 @@ func (rec *record) writes() bool {
 	if rec.err != nil && rec.kind != function {
 		return slices.ContainsFunc(rec.ops, op.writes)
 	}
-	return !rec.rolledBack && slices.ContainsFunc(rec.seen, func(s observation) bool { return s.op.writes() && s.answer.Refusal == "" })
+	return !rec.rolledBack && slices.ContainsFunc(rec.seen, func(s observation) bool {
+		return s.op.writes() && s.answer.Refusal == ""
+	})
 }
 
 // replay runs the whole call at one moment, and reports whether that gives the answers that its caller has seen.
@@ -137,7 +140,9 @@ func (rec *record) replay(w *world, posts map[int]post) bool {
 	case rec.seen == nil && rec.kind != function: // the answers are lost
 		return !slices.ContainsFunc(rec.ops, func(o op) bool { return !w.advance(o, posts) || w.apply(o).Refusal != "" })
 	}
-	return !slices.ContainsFunc(rec.seen, func(s observation) bool { return !w.advance(s.op, posts) || !w.apply(s.op).matches(s.answer) })
+	return !slices.ContainsFunc(rec.seen, func(s observation) bool {
+		return !w.advance(s.op, posts) || !w.apply(s.op).matches(s.answer)
+	})
 }
 
 // advance makes the post of an operation the newest of its object. It returns false if the time or index goes backward.

@@ -45,7 +45,8 @@ func (r *runner) checkProgress() {
 			trips = rec.cost() + ahead
 		}
 		if took, limit := time.Duration(rec.to-rec.from), r.limit(trips); took > limit {
-			r.fail("a call takes too long", "%v, or %d round trips, where the limit is %v:\n    %v", took, took/r.RoundTrip, limit, rec)
+			r.fail("a call takes too long", "%v, or %d round trips, where the limit is %v:\n    %v",
+				took, took/r.RoundTrip, limit, rec)
 		}
 	}
 }
@@ -103,7 +104,8 @@ func (r *runner) checkStalls() {
 		case took <= r.limit(hidden) && r.Counts[hiddenRerun] == 0:
 			r.Counts[hiddenRerun]++
 		default:
-			r.fail("all calls stall", "the calls %v get no answer from %s to %s ms, where the limit is %v", waiting, clock(from), clock(to), limit)
+			r.fail("all calls stall", "the calls %v get no answer from %s to %s ms, where the limit is %v",
+				waiting, clock(from), clock(to), limit)
 		}
 	}
 }

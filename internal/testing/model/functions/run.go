@@ -152,7 +152,8 @@ func (r *runner) play(next *round) {
 	if !r.Passing() {
 		r.Trace = nil // the earlier rounds have nothing to do with it
 	}
-	r.Trace = append(r.Trace, fmt.Sprintf("round %d: %s, from %s", next.number, next.theme, r.start.UTC().Format("15:04:05.0000")))
+	r.Trace = append(r.Trace,
+		fmt.Sprintf("round %d: %s, from %s", next.number, next.theme, r.start.UTC().Format("15:04:05.0000")))
 	for _, rec := range r.records {
 		r.Trace = append(r.Trace, rec.String())
 	}

@@ -36,7 +36,8 @@ func (p post) String() string {
 }
 
 func (a answer) String() string {
-	text := when(a.Refusal != "", " ", a.Refusal) + when(a.Counter != 0, " ", a.Counter) + when(a.Owner != 0, " ", a.Owner) +
+	text := when(a.Refusal != "", " ", a.Refusal) + when(a.Counter != 0, " ", a.Counter) +
+		when(a.Owner != 0, " ", a.Owner) +
 		when(len(a.Keys) > 0, " ", a.Keys) + when(len(a.Posts) > 0, " ", a.Posts)
 	return "=>" + text + when(text == "", " -")
 }

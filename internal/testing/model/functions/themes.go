@@ -55,7 +55,9 @@ func generate(seed uint64, steady bool, only string) *Case {
 	faulty := !steady && r.IntN(2) == 0
 	for number := 1; number <= rounds && choices != nil; number++ {
 		t := themes[pick(r, choices...)]
-		g := &generator{Rand: rand.New(rand.NewPCG(r.Uint64(), 0)), Layout: c.Layout, round: &round{number: number, theme: t.name}}
+		g := &generator{
+			Rand: rand.New(rand.NewPCG(r.Uint64(), 0)), Layout: c.Layout, round: &round{number: number, theme: t.name},
+		}
 		g.objects, g.keys = 2+g.IntN(4), 2+g.IntN(3)
 		if faulty && g.chance(50) {
 			g.fault = g.Uint64()
@@ -240,7 +242,8 @@ func (g *generator) moves() {
 	g.addCallers(g.IntN(3), 3, g.anyMove)
 	g.addCallers(2, 10, func() call {
 		k := g.anyKey()
-		return pick(g.Rand, single(find(k)), single(find(k)), single(find(k)), single(insert(g.anyObject(), k)), atomically(find(1), find(2)))
+		return pick(g.Rand, single(find(k)), single(find(k)), single(find(k)), single(insert(g.anyObject(), k)),
+			atomically(find(1), find(2)))
 	})
 }
 

@@ -3,7 +3,8 @@
 //	case.go     what a seed generates
 //	app.go      the builds of the application
 //	version.go  what objects have had, and which keys that gives them
-//	write.go    commands and transactions; move.go has moves of keys, read.go lookups and pages, and edit.go the edits of operators
+//	write.go    commands and transactions; move.go has moves of keys, read.go lookups and pages,
+//	            and edit.go the edits of operators
 //	run.go      the steps of a case; deploy.go, migrate.go, operate.go, lose.go and erase.go have the larger ones
 //	check.go    turning all calls into events; order.go searches for an order that explains them
 package indexes

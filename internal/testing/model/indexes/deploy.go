@@ -113,7 +113,8 @@ func (r *runner) mayGiveUp(x index) bool {
 		}
 		return nodes
 	}
-	drops := count(func(b build) bool { return b.Dropped }) > 0 && count(func(b build) bool { return b.Dropped || b.Code == 0 }) == r.Nodes
+	drops := count(func(b build) bool { return b.Dropped }) > 0 &&
+		count(func(b build) bool { return b.Dropped || b.Code == 0 }) == r.Nodes
 	return drops || count(func(b build) bool { return b.Code != 0 && !slices.Contains(b.unique(), x) }) == r.Nodes
 }
 

@@ -99,21 +99,22 @@ func (t Target) run(c *Case, seed uint64) driver.Result {
 	r := &runner{Result: driver.NewResult(), shaken: -int64(calmAfter)}
 	r.app = app{settings: c.settings, now: r.tick, note: r.note, changes: []*change{nil}, versions: []*version{nil}, known: make(map[string]*version)}
 	r.install(c.First)
-	err := t(seed, c.Nodes, func(node int) []group.Type { return []group.Type{r.programs[node].Definition} }, func(fleet Fleet) {
-		r.Fleet, r.start = fleet, fleet.Now()
-		for _, s := range c.steps {
-			if r.goesOn() {
-				r.random = rand.New(rand.NewPCG(s.Seed, 0))
-				r.note("%s", s.Do)
-				r.do(s.Do)
-				r.survey()
+	err := t(seed, c.Nodes, func(node int) []group.Type { return []group.Type{r.programs[node].Definition} },
+		func(fleet Fleet) {
+			r.Fleet, r.start = fleet, fleet.Now()
+			for _, s := range c.steps {
+				if r.goesOn() {
+					r.random = rand.New(rand.NewPCG(s.Seed, 0))
+					r.note("%s", s.Do)
+					r.do(s.Do)
+					r.survey()
+				}
 			}
-		}
-		r.random = rand.New(rand.NewPCG(seed, 1))
-		if r.finish(); r.goesOn() {
-			r.check()
-		}
-	})
+			r.random = rand.New(rand.NewPCG(seed, 1))
+			if r.finish(); r.goesOn() {
+				r.check()
+			}
+		})
 	if err != nil {
 		r.Violate(driver.Violationf("the fleet does not start", "%v", err))
 	}

@@ -40,8 +40,8 @@ type deadEnd[W comparable] struct {
 	world W
 }
 
-// Order starts from the zero W. It returns the event that no order explains, and the world in which the search has met it.
-// decided is false if there are too many orders.
+// Order starts from the zero W. It returns the event that no order explains, and the world in which the search has met
+// it. decided is false if there are too many orders.
 func Order[W comparable](events []*Event[W]) (stuck *Event[W], in W, decided bool) {
 	slices.SortStableFunc(events, func(a, b *Event[W]) int { return cmp.Compare(a.From, b.From) })
 	o := &ordering[W]{events: events, done: make([]byte, len(events)), deadEnds: make(map[deadEnd[W]]bool)}

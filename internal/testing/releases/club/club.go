@@ -70,7 +70,8 @@ func define(second bool) *Program {
 	}
 	if second {
 		p.ByBadge = group.GlobalIndex(members, "badge", badge).Unique().Shards(1)
-		p.ByWord = group.GlobalMultiIndex(members, "word", func(m Member) []string { return []string{m.City, badge(m)} }).Shards(1)
+		p.ByWord = group.GlobalMultiIndex(members,
+			"word", func(m Member) []string { return []string{m.City, badge(m)} }).Shards(1)
 	}
 	p.Pay = group.Command(d, "pay", func(c *Club, cents int) (int, error) {
 		c.Cents += cents
@@ -98,21 +99,22 @@ func define(second bool) *Program {
 
 // Enroll runs an enrollment as a transaction function, and reports whether it has added the member.
 func (p *Program) Enroll(ctx context.Context, c group.Caller, e Enrollment) (bool, error) {
-	return group.AtomicallyWithKey(ctx, c, p.Type.KeyIn(e.Payer, e.Key).For(e.Member.Email), func(tx group.Caller) (bool, error) {
-		if !e.Blind {
-			if _, taken, err := p.ByEmail.Get(ctx, tx, e.Member.Email); taken || err != nil {
+	return group.AtomicallyWithKey(ctx, c, p.Type.KeyIn(e.Payer, e.Key).For(e.Member.Email),
+		func(tx group.Caller) (bool, error) {
+			if !e.Blind {
+				if _, taken, err := p.ByEmail.Get(ctx, tx, e.Member.Email); taken || err != nil {
+					return false, err
+				}
+			}
+			if _, err := p.Join.Call(ctx, tx, e.Club, []Member{e.Member}); errors.Is(err, group.ErrDuplicate) {
+				return false, nil
+			} else if err != nil {
 				return false, err
 			}
-		}
-		if _, err := p.Join.Call(ctx, tx, e.Club, []Member{e.Member}); errors.Is(err, group.ErrDuplicate) {
-			return false, nil
-		} else if err != nil {
-			return false, err
-		}
-		if _, err := p.Pay.Call(ctx, tx, e.Payer, -1); err != nil {
-			return false, err
-		}
-		_, err := p.Pay.Call(ctx, tx, e.Club, 1)
-		return true, err
-	})
+			if _, err := p.Pay.Call(ctx, tx, e.Payer, -1); err != nil {
+				return false, err
+			}
+			_, err := p.Pay.Call(ctx, tx, e.Club, 1)
+			return true, err
+		})
 }
