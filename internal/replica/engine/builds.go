@@ -2,12 +2,12 @@ package engine
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -46,17 +46,13 @@ func (m *member) check(k *applier.Kind, it *protocol.Item) error {
 var errOlderTimers = fmt.Errorf("%w: to cancel timers, all nodes must run a release after 3: finish the upgrade", group.ErrInvalidArgument)
 
 // checkWaiting refuses the waiting commands that fail the check, unless they have had it.
-func (q *proposalQueue) checkWaiting(m *member) {
+func (q *proposer) checkWaiting(m *member) {
 	k := m.applier.Kind()
-	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		if p.checked {
-			return false
+	q.Refuse(func(_ int, p *queue.Proposal) error {
+		if p.Checked {
+			return nil
 		}
-		err := m.check(k, &p.item)
-		if err != nil {
-			p.done(nil, err)
-		}
-		return err != nil
+		return m.check(k, &p.Item)
 	})
 }
 
@@ -83,9 +79,13 @@ func (u *upkeep) addBuildItem(m *member) {
 		fields = m.builds().FirstFields(m.peers.nodes)
 	}
 	behavior := m.nextBehavior()
-	if behavior == 0 && len(fields) == 0 || len(m.queue.waiting) == 0 || m.queue.waiting[0].item.Kind == protocol.ItemEndUnused { // that counts only as the first item
+	// That counts only as the first item.
+	if behavior == 0 && len(fields) == 0 || m.queue.Len() == 0 ||
+		m.queue.Waiting()[0].Item.Kind == protocol.ItemEndUnused {
 		return
 	}
 	u.switching.Store(true)
-	m.queue.waiting = slices.Insert(m.queue.waiting, 0, proposal{member: m, item: protocol.BuildItem(behavior, fields), done: func([]byte, error) { u.switching.Store(false) }})
+	m.queue.PushFront(&queue.Proposal{Item: protocol.BuildItem(behavior, fields), Done: func([]byte, error) {
+		u.switching.Store(false)
+	}})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -70,7 +71,7 @@ func (cs *checksums) proposeChecksum(m *member) {
 	default:
 		return
 	}
-	m.queue.waiting = append(m.queue.waiting, proposal{member: m, item: ask, done: func([]byte, error) {}})
+	m.queue.Push(&queue.Proposal{Item: ask, Done: func([]byte, error) {}})
 	m.loop.touch(m)
 }
 

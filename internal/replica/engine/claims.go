@@ -3,13 +3,12 @@ package engine
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
@@ -88,42 +87,31 @@ func (e *evaluation) postpones(done *trial.Evaluation) bool {
 }
 
 // postpone removes such items, and reports whether there were any. The evaluation must then be dropped.
-func (q *proposalQueue) postpone(e *evaluation, done *trial.Evaluation) bool {
+func (q *proposer) postpone(e *evaluation, done *trial.Evaluation) bool {
 	if !e.postpones(done) {
 		return false
 	}
 	if len(done.Contended) > 0 {
 		q.stepAside(e, done.Contended)
 	} else {
-		q.refuseSome(func(i int) error { return e.postponed(done, i) })
+		q.Refuse(func(i int, _ *queue.Proposal) error { return e.postponed(done, i) })
 	}
 	return true
 }
 
 // stepAside takes the items at some positions out of the queue until the other writes of their keys have ended. The
-// object goes on meanwhile, since those writes may need it. The rest of the evaluation runs next by itself, so that
-// later items cannot starve it.
-func (q *proposalQueue) stepAside(e *evaluation, positions []int) {
+// object goes on meanwhile, since those writes may need it.
+func (q *proposer) stepAside(e *evaluation, positions []int) {
 	m := e.member
-	var aside []proposal
-	kept := q.waiting[:0]
-	for i, p := range q.waiting {
-		if _, contended := slices.BinarySearch(positions, i); contended {
-			aside, q.waitingBytes = append(aside, p), q.waitingBytes-len(p.item.Body)-logentry.ItemOverhead
-		} else {
-			kept = append(kept, p)
-		}
-	}
-	clear(q.waiting[len(kept):])
-	q.waiting, q.repeated = kept, int32(len(e.items)-len(aside))
-	aside[0].verdicts = e.verdicts.Recalled()
+	aside := q.StepAside(positions, len(e.items))
+	aside[0].Verdicts = e.verdicts.Recalled()
 	resume := func(ended bool) {
 		for i := range aside {
 			if p := &aside[i]; ended {
-				p.locked = true
+				p.Locked = true
 				m.host.Calls.offer(m.spec.Group, p)
 			} else {
-				p.done(nil, fmt.Errorf("group %q: %w",
+				p.Done(nil, fmt.Errorf("group %q: %w",
 					m.spec.Name, retryable.Errorf(retryable.ErrLocked, "%v", globalindex.ErrContended)))
 			}
 		}

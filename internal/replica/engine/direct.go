@@ -2,14 +2,13 @@ package engine
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -22,27 +21,23 @@ func (c *directCoordinator) Evaluates() bool { return c.queue.evaluation != nil 
 func (c *directCoordinator) Revisit()        { c.loop.touch((*member)(c)) }
 
 // parkedProposal is a proposal as a parked.Item.
-type parkedProposal proposal
+type parkedProposal inProposal
 
 func (p *parkedProposal) Resume(request []byte, done func([]byte, error)) {
-	p.item.Body, p.done, p.hasTerms = request, done, false // the terms must have the cut of the vote
-	p.member.host.Calls.offer(p.member.spec.Group, (*proposal)(p))
+	p.Item.Body, p.Done, p.HasTerms = request, done, false // the terms must have the cut of the vote
+	p.member.host.Calls.offer(p.member.spec.Group, &p.Proposal)
 }
 
 // Expire refuses the item of a transaction, which then frees its participants. A decline would need an entry, and the apply worker may hang.
 func (c *directCoordinator) Expire(d *parked.Transaction, why error) {
 	m, q := (*member)(c), &c.queue
-	i := slices.IndexFunc(q.waiting, func(p proposal) bool { return p.direct == d })
+	i := q.Withdraw((*queueObject)(m), d, why)
 	if i < 0 {
 		return
 	}
-	p := q.waiting[i]
-	q.waiting, q.waitingBytes = slices.Delete(q.waiting, i, i+1), q.waitingBytes-len(p.item.Body)-logentry.ItemOverhead
 	if e := q.evaluation; e != nil {
 		e.intact = min(e.intact, i)
 	}
-	q.reportDropped(m, &p)
-	p.done(nil, why)
 	m.loop.touch(m)
 }
 
@@ -61,19 +56,19 @@ func (c *directCoordinator) Confirm() {
 }
 
 // intercepts takes the proposals that do not join the queue because of direct transactions.
-func (q *proposalQueue) intercepts(m *member, p *proposal) bool {
-	switch p.request {
+func (q *proposer) intercepts(m *member, p *queue.Proposal) bool {
+	switch p.Request {
 	case protocol.RequestDirect:
 		return q.park(m, p)
 	case protocol.RequestVoted, protocol.RequestDecline:
-		if !q.open.Has(p.direct) { // another member has opened it
-			p.done(nil, m.notLeader())
+		if !q.Open.Has(p.Direct) { // another member has opened it
+			p.Done(nil, m.notLeader())
 			return true
 		}
-		p.direct.Queued(m.loop.now())
+		p.Direct.Queued(m.loop.now())
 	case protocol.RequestInquire:
-		if _, r, _ := protocol.ReadItem(p.item.Body); m.loop.parked.IsOpen(&q.open, r.ID) {
-			p.done(protocol.StatusResult(protocol.StatusPending), nil)
+		if _, r, _ := protocol.ReadItem(p.Item.Body); m.loop.parked.IsOpen(&q.Open, r.ID) {
+			p.Done(protocol.StatusResult(protocol.StatusPending), nil)
 			return true
 		}
 	}
@@ -81,26 +76,27 @@ func (q *proposalQueue) intercepts(m *member, p *proposal) bool {
 }
 
 // park opens a transaction. If it returns false, it has declined the proposal, which must join the queue.
-func (q *proposalQueue) park(m *member, p *proposal) bool {
-	table, item := &m.loop.parked, &p.item
+func (q *proposer) park(m *member, p *queue.Proposal) bool {
+	table, item := &m.loop.parked, &p.Item
 	key := parked.Key{Group: m.spec.Group, Term: m.core.Term(), Owner: item.Owner, Command: group.CommandID{Session: item.Session, Sequence: item.Sequence}}
-	if table.Join(key, p.done) {
+	if table.Join(key, p.Done) {
 		return true
 	}
 	if err := m.applier.Busy(); err != nil {
-		p.done(nil, err)
+		p.Done(nil, err)
 		return true
 	}
-	if table.Courier == nil || p.direct == nil || !(*directCoordinator)(m).takesTransactions() {
-		p.decline(m.terms())
+	if table.Courier == nil || p.Direct == nil || !(*directCoordinator)(m).takesTransactions() {
+		p.Decline(m.terms())
 		return false
 	}
-	if q.open.Bytes() > maxQueuedBytes {
-		p.done(nil, fmt.Errorf("group %q: too many of its transactions wait for other groups: %w", m.spec.Name, group.ErrOverloaded))
+	if q.Open.Bytes() > maxQueuedBytes {
+		p.Done(nil, fmt.Errorf("group %q: too many of its transactions wait for other groups: %w", m.spec.Name, group.ErrOverloaded))
 		return true
 	}
-	table.Open(p.direct, &q.open, (*directCoordinator)(m), parked.Request{
-		Key: key, Self: coordinator.Address{Name: m.spec.Name, Type: m.spec.Type}, Body: item.Body, Item: new(parkedProposal(*p)), Done: p.done,
+	table.Open(p.Direct, &q.Open, (*directCoordinator)(m), parked.Request{
+		Key: key, Self: coordinator.Address{Name: m.spec.Name, Type: m.spec.Type}, Body: item.Body,
+		Item: &parkedProposal{*p, m}, Done: p.Done,
 	})
 	return true
 }
@@ -109,33 +105,15 @@ func (c *directCoordinator) takesTransactions() bool {
 	return c.core.Role() == consensus.Leader && c.applier.MayCoordinate() && (*member)(c).reaches(feature.DirectTransactions)
 }
 
-// decline makes a proposal tell its caller that nothing was done.
-func (p *proposal) decline(terms protocol.Terms) {
-	r := protocol.Decline(protocol.StatusDeclined, "")
-	p.item.Body, p.request, p.expires = terms.Item(r.Encode()), r.Kind, 0
-}
-
 // dropEarlierTerms refuses the voted items that were opened in an earlier term. Another leader may have told their participants to abort.
-func (q *proposalQueue) dropEarlierTerms(m *member) {
-	if q.open.Bytes() == 0 {
+func (q *proposer) dropEarlierTerms(m *member) {
+	if q.Open.Bytes() == 0 {
 		return
 	}
-	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		earlier := p.request == protocol.RequestVoted && p.direct.Term() != m.core.Term()
-		if earlier {
-			p.done(nil, m.notLeader())
+	q.Refuse(func(_ int, p *queue.Proposal) error {
+		if p.Request == protocol.RequestVoted && p.Direct.Term() != m.core.Term() {
+			return m.notLeader()
 		}
-		return earlier
+		return nil
 	})
-}
-
-// grantReservations lets the parked transactions go on that wait until the object is not locked.
-func (q *proposalQueue) grantReservations(m *member) {
-	if !q.open.Wanted() || m.applier.Ledger().Holder != (protocol.ID{}) {
-		return
-	}
-	if q.evaluation != nil && q.evaluation.locks || m.appliedAt < min(q.lockedAt, m.core.LastIndex()) {
-		return
-	}
-	q.open.Grant(slices.ContainsFunc(q.waiting, func(p proposal) bool { return p.wantsLock() }))
 }

@@ -22,6 +22,7 @@
 //
 //	followers  unloaded members of objects that take entries without being loaded
 //	held       unloaded members that move in batches without being loaded
+//	queue      the proposals that wait for the next entry, and their order
 //	parked     direct transactions that wait for their participants
 //	erasure    the removal of deleted data from the node's files
 //	builds     what a group may do while its nodes run different builds
@@ -35,6 +36,6 @@
 //	loop.go loop_log.go send.go    the event loop, its writes to the log, its messages
 //	apply.go evaluate.go           what passes between the event loop and the applier
 //	pace.go unload.go reload.go    when a member sleeps, leaves the memory and comes back
-//	ledger.go direct.go            the order of proposals while a transaction holds an object
+//	ledger.go direct.go            the admission of requests, and direct transactions
 //	state.go export_unsafe.go      the state as a stream, also of a group without a quorum
 package engine

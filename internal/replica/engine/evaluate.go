@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
@@ -12,10 +11,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
@@ -55,15 +54,15 @@ func newEvaluation(m *member, items int) *evaluation {
 }
 
 // awaitsState reports whether a leader's commands must wait for the apply worker or for a commit. Either touches the member again.
-func (q *proposalQueue) awaitsState(m *member) bool {
+func (q *proposer) awaitsState(m *member) bool {
 	if m.core.Role() != consensus.Leader {
 		return false // they are refused
 	}
 	k := m.applier.Kind()
-	if k == nil || q.evaluation != nil || q.confirming || q.awaitsRelease(m) {
+	if k == nil || q.evaluation != nil || q.confirming || q.AwaitsRelease((*queueObject)(m)) {
 		return true
 	}
-	if m.appliedAt < q.lockedAt && q.lockedAt == m.core.LastIndex() { // only the lock tells which proposals can go on
+	if m.appliedAt < q.LockedAt() && q.LockedAt() == m.core.LastIndex() { // only the lock tells which proposals can go on
 		return true
 	}
 	if m.applier.Sealed() != 0 { // the leader must know whether the group is still sealed at the next entry, see neverUnknown
@@ -74,7 +73,7 @@ func (q *proposalQueue) awaitsState(m *member) bool {
 }
 
 // evaluate takes care of the waiting commands, unless the group must run them as a state machine.
-func (q *proposalQueue) evaluate(m *member) bool {
+func (q *proposer) evaluate(m *member) bool {
 	k := m.applier.Kind()
 	if !k.Object && (!k.Evaluates() || q.tooLarge) {
 		return false
@@ -84,30 +83,27 @@ func (q *proposalQueue) evaluate(m *member) bool {
 			return false // it switches once all nodes can
 		}
 		// The fleet is new and has not heard all its nodes yet. Commands that were written for an object must not run on all members meanwhile.
-		q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-			runs := p.isCall()
-			if runs {
-				p.done(nil, fmt.Errorf("group %q: not all nodes have said yet that they know objects: %w", m.spec.Name, applier.ErrTransferring))
+		q.Refuse(func(_ int, p *queue.Proposal) error {
+			if !p.IsCall() {
+				return nil
 			}
-			return runs
+			return fmt.Errorf("group %q: not all nodes have said yet that they know objects: %w",
+				m.spec.Name, applier.ErrTransferring)
 		})
 		return false
 	}
 	q.dropEarlierTerms(m)
-	n := q.order(m)
-	if n == 0 {
+	next := q.Next((*queueObject)(m))
+	if len(next) == 0 {
 		return true
 	}
-	if q.repeated > 0 {
-		n, q.repeated = min(n, int(q.repeated)), 0
-	}
-	n, _ = fitting(q.waiting[:n])
-	e := newEvaluation(m, n)
+	e := newEvaluation(m, len(next))
 	e.now, e.rules = m.stamp(), m.nextRules()
 	for i := range e.items {
-		e.items[i], e.locks = q.waiting[i].item, e.locks || q.waiting[i].wantsLock()
-		if p := &q.waiting[i]; p.verdicts != nil && m.reaches(feature.TrackedKeys) {
-			e.verdicts, p.verdicts = p.verdicts, nil
+		p := &next[i]
+		e.items[i], e.locks = p.Item, e.locks || p.WantsLock()
+		if p.Verdicts != nil && m.reaches(feature.TrackedKeys) {
+			e.verdicts, p.Verdicts = p.Verdicts, nil
 		}
 	}
 	q.evaluation = e
@@ -134,7 +130,9 @@ func (e *evaluation) run(w *applier.Worker) {
 }
 
 // evaluated proposes the results of an evaluation.
-func (q *proposalQueue) evaluated(m *member, e *evaluation, done *trial.Evaluation, offers map[int]*handover.Offer, err error) {
+func (q *proposer) evaluated(
+	m *member, e *evaluation, done *trial.Evaluation, offers map[int]*handover.Offer, err error,
+) {
 	if q.evaluation != e {
 		return // its commands were refused meanwhile
 	}
@@ -152,7 +150,7 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *trial.Evaluati
 		return
 	}
 	if errors.Is(err, group.ErrStateMismatch) { // the commands were written for an object, so they must not run as those of a state machine
-		q.refuseWaiting(fmt.Errorf("group %q: %v: %w", m.spec.Name, err, applier.ErrTransferring))
+		q.RefuseAll(fmt.Errorf("group %q: %v: %w", m.spec.Name, err, applier.ErrTransferring))
 		return
 	}
 	if err != nil {
@@ -164,7 +162,8 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *trial.Evaluati
 		return
 	}
 	if len(done.Entry) > reserve.MaxDrawn && m.host.wal.Full() && !m.mayRelease(&e.items[0], len(done.Entry)) { // a small command that frees space may still change much
-		q.refuseWaiting(retryable.Errorf(retryable.ErrDiskFull, "group %q: the disk of node %s is full; free some space", m.spec.Name, m.host.node))
+		q.RefuseAll(retryable.Errorf(retryable.ErrDiskFull, "group %q: the disk of node %s is full; free some space",
+			m.spec.Name, m.host.node))
 		return
 	}
 	for _, run := range done.Runs {
@@ -175,24 +174,14 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *trial.Evaluati
 	}
 	m.traffic.Add(m.loop.now(), done.Items, 0)
 	n := done.Items
-	for i := range n {
-		e.timed[i].Locked, q.waiting[i].evaluated = q.waiting[i].locked, &e.timed[i]
-		if q.waiting[i].wantsLock() {
-			q.lockedAt = m.core.LastIndex() + 1
-			q.open.Locking()
-		}
+	proposals := q.Waiting()[:n]
+	for i := range proposals {
+		e.timed[i].Locked, proposals[i].Evaluated = proposals[i].Locked, &e.timed[i]
 	}
-	if err := m.proposeEntry(done.Entry, nil, done.Timers, q.waiting[:n], done.Runs); err != nil {
-		refuseAll(q.waiting[n:], err) // they must not overtake
-		n = len(q.waiting)
+	q.Proposing(n, m.core.LastIndex()+1)
+	err = m.proposeEntry(done.Entry, nil, done.Timers, proposals, done.Runs)
+	q.Pop(n)
+	if err != nil {
+		q.RefuseAll(err) // they must not overtake
 	}
-	q.waiting, q.waitingBytes = slices.Delete(q.waiting, 0, n), 0
-	for i := range q.waiting {
-		q.waitingBytes += len(q.waiting[i].item.Body) + logentry.ItemOverhead
-	}
-}
-
-func (q *proposalQueue) refuseWaiting(err error) {
-	refuseAll(q.waiting, err)
-	q.waiting = nil
 }

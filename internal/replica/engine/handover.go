@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 )
 
 // advisor returns what finds other voters for the calls that this node's build cannot serve. Any goroutine may call it.
@@ -45,30 +45,14 @@ func (e *evaluation) passRewindOn(failure error) {
 }
 
 // passOn drops an evaluation, and refuses those of its proposals that another leader may serve. The others are evaluated again.
-func (q *proposalQueue) passOn(m *member, offers map[int]*handover.Offer) {
+func (q *proposer) passOn(m *member, offers map[int]*handover.Offer) {
 	m.handOver(offers[slices.Min(slices.Collect(maps.Keys(offers)))])
-	q.refuseSome(func(i int) error {
+	q.Refuse(func(i int, _ *queue.Proposal) error {
 		if offers[i] == nil {
 			return nil
 		}
 		return errHandingOver(m.spec.Name)
 	})
-}
-
-// refuseSome refuses the waiting proposals for whose positions there is an error.
-func (q *proposalQueue) refuseSome(errorAt func(i int) error) {
-	kept := q.waiting[:0]
-	for i, p := range q.waiting {
-		err := errorAt(i)
-		if err == nil {
-			kept = append(kept, p)
-			continue
-		}
-		q.waitingBytes -= len(p.item.Body) + logentry.ItemOverhead
-		p.done(nil, err)
-	}
-	clear(q.waiting[len(kept):])
-	q.waiting = kept
 }
 
 // elsewhereError is the error of a query that the build of another voter may answer.

@@ -122,7 +122,7 @@ func TestHazard43_TheLeaderAppliesTheLogsBytes(t *testing.T) {
 	m := c.host(1).member(g1)
 	m.loop.callWait(func() {}) // it may run before the commands of its iteration
 	c.eventually("all commands are in entries", func() (all bool) {
-		m.loop.callWait(func() { all = len(m.queue.waiting) == 0 })
+		m.loop.callWait(func() { all = m.queue.Len() == 0 })
 		return all
 	})
 	for _, b := range bodies {

@@ -8,13 +8,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/base/timing"
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // maxQueuedBytes limits the inbox of one event loop. When it is full, proposals are refused, and messages are dropped.
@@ -24,7 +20,7 @@ const maxQueuedBytes = 64 << 20
 // inbox holds the events of one iteration.
 type inbox struct {
 	calls     []func()
-	proposals []proposal
+	proposals []inProposal
 	reads     []readRequest
 	messages  []inMessage
 	persisted []*pendingWrites
@@ -33,31 +29,10 @@ type inbox struct {
 	bytes     int // its part of eventLoop.queued
 }
 
-type proposal struct {
-	member    *member
-	item      protocol.Item
-	done      func(result []byte, err error)
-	trace     func(*timing.Call) // see Proposal.Trace
-	evaluated *inflight.Evaluated
-	direct    *parked.Transaction   // nil unless it has come as a protocol.RequestDirect
-	verdicts  *globalindex.Verdicts // nil unless it has stepped aside
-	received  int64                 // monotonic; 0 unless it comes from Propose
-	deadline  int64                 // monotonic; 0 for none. See Proposal.Timeout
-	checked   bool                  // see member.check
-	hasTerms  bool                  // see member.admit
-	locked    bool                  // it has waited for a transaction
-	// See lock_queue.go.
-	request     protocol.RequestKind
-	holdsOthers bool
-	hold        bool  // it takes or ends the hold of a transaction function
-	overtaken   uint8 // by other transactions that want the lock
-	putOff      uint8 // by entries that had no room for it
-	expires     int64
-}
-
-// isCall reports whether a proposal is a command or a request, and not one of the items that manage a group.
-func (p *proposal) isCall() bool {
-	return p.item.Kind == protocol.ItemCommand || p.item.Kind == protocol.ItemRequest
+// inProposal is a proposal in the inbox.
+type inProposal struct {
+	queue.Proposal
+	member *member
 }
 
 type readRequest struct {
@@ -142,11 +117,11 @@ func ask[T any](ctx context.Context, l *eventLoop, f func() (T, error)) (T, erro
 	})
 }
 
-func (l *eventLoop) propose(p *proposal) error {
-	if l.host.Directory.LeavesToOthers(p.member.spec.Group) {
-		return &NotLeaderError{Group: p.member.spec.Name}
+func (l *eventLoop) propose(m *member, p *queue.Proposal) error {
+	if l.host.Directory.LeavesToOthers(m.spec.Group) {
+		return &NotLeaderError{Group: m.spec.Name}
 	}
-	return l.post(len(p.item.Body)+logentry.ItemOverhead, func(in *inbox) { in.proposals = append(in.proposals, *p) })
+	return l.post(p.Size(), func(in *inbox) { in.proposals = append(in.proposals, inProposal{*p, m}) })
 }
 
 func (l *eventLoop) read(r readRequest) error {

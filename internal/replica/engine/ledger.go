@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/edit"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -73,20 +74,20 @@ func (u *upkeep) leaveCut(m *member) bool {
 func (h *Health) IsGone(node ident.NodeID) bool { return h.peers.Gone(uint64(node)) }
 
 // admit checks a command or request of a caller. It adds the leader's terms to a request, and makes one of a command for a dormant group.
-func (m *member) admit(p *proposal) error {
-	item, a := &p.item, &m.applier
+func (m *member) admit(p *queue.Proposal) error {
+	item, a := &p.Item, &m.applier
 	command, settles, limit := item.Body, false, a.Config().MaxCommandBytes
 	switch {
-	case item.Kind == protocol.ItemRequest && !p.hasTerms:
+	case item.Kind == protocol.ItemRequest && !p.HasTerms:
 		r, err := protocol.DecodeRequest(item.Body)
 		if err != nil || m.spec.Group.IsCatalog() {
 			return fmt.Errorf("group %q takes no such request: %w", m.spec.Name, group.ErrInvalidArgument)
 		}
 		m.host.Clock.RaiseCut(r.Cut)
-		if p.request, p.expires = r.Kind, 0; r.Locks() {
-			p.expires = int64(r.Stamp)
+		if p.Request, p.Expires = r.Kind, 0; r.Locks() {
+			p.Expires = int64(r.Stamp)
 		}
-		p.holdsOthers, p.hold = r.HoldsOthers(), r.ID.IsHold()
+		p.HoldsOthers, p.Hold = r.HoldsOthers(), r.ID.IsHold()
 		if command = nil; r.RunsCommand() || r.Begins() || r.PreparesDirect() {
 			command = r.Body
 		}
@@ -117,7 +118,7 @@ func (m *member) admit(p *proposal) error {
 		}
 		item.Kind, item.Body = protocol.ItemRequest, (&protocol.Request{Body: command}).Encode()
 	}
-	item.Body, p.hasTerms = m.terms().Item(item.Body), true
+	item.Body, p.HasTerms = m.terms().Item(item.Body), true
 	return nil
 }
 

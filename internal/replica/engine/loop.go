@@ -19,7 +19,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -211,16 +210,16 @@ func (l *eventLoop) handle(in *inbox) {
 	}
 	for i := range in.proposals {
 		p := &in.proposals[i]
-		size := len(p.item.Body) + logentry.ItemOverhead
+		size := p.Size()
 		switch m := p.member; {
 		case !m.running() && m.applier.Unloaded():
-			l.host.Calls.offer(m.spec.Group, p)
+			l.host.Calls.offer(m.spec.Group, &p.Proposal)
 		case !m.running():
-			p.done(nil, m.applier.Ended())
+			p.Done(nil, m.applier.Ended())
 		case l.blocked && !l.hold(size) || l.overdraws(p, size):
-			p.done(nil, fmt.Errorf("group %q: the log of node %s is behind: %w", m.spec.Name, l.host.node, group.ErrOverloaded))
+			p.Done(nil, fmt.Errorf("group %q: the log of node %s is behind: %w", m.spec.Name, l.host.node, group.ErrOverloaded))
 		default:
-			m.queue.wait(m, p, size)
+			m.queue.wait(m, &p.Proposal)
 			l.noteCall(m)
 			l.touch(m)
 		}
@@ -275,7 +274,7 @@ func (l *eventLoop) gather(m *member) {
 func (l *eventLoop) proposeGathered() {
 	for _, m := range l.gathering {
 		m.queue.gathering = false
-		if len(m.queue.waiting) > 0 && m.running() && m.fenced == 0 && !l.blocked {
+		if m.queue.Len() > 0 && m.running() && m.fenced == 0 && !l.blocked {
 			m.queue.proposeGathered(m)
 		}
 		l.touch(m)
@@ -397,7 +396,7 @@ func (l *eventLoop) flush() {
 		m.reads.checkBarrier(m)
 		m.queue.proposeWaiting(m)
 		m.reads.startReads(m)
-		if m.inflight.Rare() && m.queue.lockedAt != m.core.LastIndex() { // the release of a lock follows soon
+		if m.inflight.Rare() && m.queue.LockedAt() != m.core.LastIndex() { // the release of a lock follows soon
 			m.core.TellCommit()
 		}
 		for m.running() && m.core.HasOutput() {
@@ -423,7 +422,7 @@ func (l *eventLoop) flush() {
 	waiting := 0 // members whose proposals wait for the log
 	if l.blocked || l.held > 0 {
 		for _, m := range l.touched {
-			if len(m.queue.waiting) > 0 && !m.touched {
+			if m.queue.Len() > 0 && !m.touched {
 				m.touched = true
 				l.touched[waiting] = m
 				waiting++

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -19,7 +20,7 @@ func TestRefusedCallsDoNotFillTheLane(t *testing.T) {
 		l := &eventLoop{host: (&Host{shared: shared{exec: scheduler.System}}).connect(), wake: make(chan struct{}, 1), closed: c.closed}
 		l.queued = int(c.waits)
 		m := &member{loop: l}
-		if err := l.propose(&proposal{member: m, item: protocol.Item{Body: make([]byte, 100)}}); !errors.Is(err, c.want) {
+		if err := l.propose(m, &queue.Proposal{Item: protocol.Item{Body: make([]byte, 100)}}); !errors.Is(err, c.want) {
 			t.Errorf("a command: %v, want %v", err, c.want)
 		}
 		if err := l.read(readRequest{member: m}); !errors.Is(err, c.want) {

@@ -67,7 +67,7 @@ func (h *Host) CheckQueues() error {
 	for _, l := range h.loops {
 		bytes := int64(len(l.inbox.reads) * logentry.ItemOverhead)
 		for i := range l.inbox.proposals {
-			bytes += int64(len(l.inbox.proposals[i].item.Body) + logentry.ItemOverhead)
+			bytes += int64(len(l.inbox.proposals[i].Item.Body) + logentry.ItemOverhead)
 		}
 		for i := range l.inbox.messages {
 			bytes += int64(len(l.inbox.messages[i].body))

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
@@ -35,7 +36,7 @@ type member struct {
 	log    memberLog
 
 	// Calls that wait.
-	queue     proposalQueue
+	queue     proposer
 	inflight  inflight.Queue
 	reads     reads
 	handover  handover.Handover
@@ -65,7 +66,7 @@ type member struct {
 	// a call reaches is a cache miss. A whole member fits into a page.
 	inline struct {
 		core    consensus.Core
-		waiting [1]proposal
+		waiting [1]queue.Proposal
 	}
 
 	// Any goroutine may use these.
@@ -176,7 +177,7 @@ func (m *member) changed() {
 
 // failWaiting ends every call that waits for this member.
 func (m *member) failWaiting(err error) {
-	m.queue.refuseWaiting(err)
+	m.queue.RefuseAll(err)
 	m.queue.evaluation = nil
 	m.inflight.FailAll(fmt.Errorf("group %q: %w: %w", m.spec.Name, applier.ErrLeadershipLost, err))
 	m.reads.failReads(err)
@@ -213,10 +214,7 @@ func (m *member) setFailed(reason error) {
 func (m *member) releaseMemory() {
 	m.reads.arrived, m.borrowed = nil, inflight.Borrowed{}
 	m.routes.ForgetOutsiders()
-	if len(m.queue.waiting) == 0 {
-		m.inline.waiting = [1]proposal{}
-		m.queue.waiting = m.inline.waiting[:0]
-	}
+	m.queue.Shrink(m.inline.waiting[:])
 	if len(m.reads.rounds) == 0 {
 		m.reads.rounds = nil
 	}

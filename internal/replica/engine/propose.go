@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -19,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -73,20 +73,22 @@ func (h *Calls) Propose(g ident.GroupID, c Proposal, done func(result []byte, er
 	if c.Request {
 		kind = protocol.ItemRequest
 	}
-	p := proposal{item: protocol.Item{Kind: kind, Owner: c.Owner, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
-	p.received = scheduler.Elapsed(h.exec)
+	p := queue.Proposal{Item: protocol.Item{
+		Kind: kind, Owner: c.Owner, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body,
+	}, Done: done, Trace: c.Trace}
+	p.Received = scheduler.Elapsed(h.exec)
 	if c.Request && len(c.Body) > 0 && protocol.RequestKind(c.Body[0]) == protocol.RequestDirect {
-		p.direct = parked.New(c.Span)
+		p.Direct = parked.New(c.Span)
 	}
 	if c.Timeout > 0 {
-		p.deadline = p.received + int64(min(c.Timeout, longestTimeout))
+		p.Deadline = p.Received + int64(min(c.Timeout, longestTimeout))
 	}
 	h.offer(g, &p)
 }
 
 // Register opens a session in a group and passes its id to done.
 func (h *Calls) Register(g ident.GroupID, done func(session uint64, err error)) {
-	h.offer(g, &proposal{item: protocol.Item{Kind: protocol.ItemRegister}, done: func(result []byte, err error) {
+	h.offer(g, &queue.Proposal{Item: protocol.Item{Kind: protocol.ItemRegister}, Done: func(result []byte, err error) {
 		if err == nil {
 			result, err = protocol.DecodeResult(result)
 		}
@@ -131,30 +133,30 @@ func (h *Calls) Unseal(g ident.GroupID, number uint64, done func(error)) {
 }
 
 func (h *Calls) propose(g ident.GroupID, item protocol.Item, done func(error)) {
-	h.offer(g, &proposal{item: item, done: func(_ []byte, err error) { done(err) }})
+	h.offer(g, &queue.Proposal{Item: item, Done: func(_ []byte, err error) { done(err) }})
 }
 
 func (h *Calls) proposeItem(g ident.GroupID, item protocol.Item, done func(answer []byte, err error)) {
-	h.offer(g, &proposal{item: item, done: done})
+	h.offer(g, &queue.Proposal{Item: item, Done: done})
 }
 
 // offer passes a proposal to this node's member of a group.
-func (h *Calls) offer(g ident.GroupID, p *proposal) {
-	item, done := &p.item, p.done
+func (h *Calls) offer(g ident.GroupID, p *queue.Proposal) {
+	item, done := &p.Item, p.Done
 	m, err := h.leading(g)
 	if err != nil {
 		again := *p // so that only this copy is allocated
 		h.loader.afterLoad(g, len(item.Body)+logentry.ItemOverhead, err, func() { h.offer(g, &again) }, func(err error) { done(nil, err) })
 		return
 	}
-	if err = m.admit(p); err == nil && p.request != protocol.RequestDirect { // a copy of that may wait for the slow step, see park
+	if err = m.admit(p); err == nil && p.Request != protocol.RequestDirect { // a copy of that may wait for the slow step, see park
 		err = m.applier.Busy()
 	}
 	if k := m.applier.Kind(); err == nil && k != nil && !k.Evaluates() && item.Kind != protocol.ItemRequest {
-		err, p.checked = m.check(k, item), true
+		err, p.Checked = m.check(k, item), true
 	}
-	if p.member = m; err == nil {
-		err = m.loop.propose(p)
+	if err == nil {
+		err = m.loop.propose(m, p)
 	}
 	if err != nil {
 		done(nil, err)
@@ -196,22 +198,33 @@ func (h *Calls) refusalOf(g ident.GroupID) error {
 	return applier.ErrUnloaded
 }
 
-// proposalQueue has the proposals of a member that are not in its log yet.
-type proposalQueue struct {
-	waiting      []proposal   // to be proposed in this iteration
-	waitingBytes int          // at least those of waiting
-	evaluation   *evaluation  // of the first ones in waiting, see evaluate.go
-	open         parked.Group // the direct transactions that are open
-	lockedAt     uint64       // the index of the last entry that may have locked the object
-	repeated     int32        // limits the items of the next evaluation, unless it is 0. See stepAside
-	confirming   bool         // see directCoordinator.Confirm
-	gathering    bool         // the member is in eventLoop.gathering
-	tooLarge     bool         // the group is too large to become an object
+// A proposer takes a member's proposals from their queue into its log.
+type proposer struct {
+	queue.Queue
+	evaluation *evaluation // of the first ones in the queue, see evaluate.go
+	confirming bool        // see directCoordinator.Confirm
+	gathering  bool        // the member is in eventLoop.gathering
+	tooLarge   bool        // the group is too large to become an object
+}
+
+// queueObject is a member as the queue.Object of its proposals.
+type queueObject member
+
+func (o *queueObject) Name() string                    { return o.spec.Name }
+func (o *queueObject) Indexes() (applied, last uint64) { return o.appliedAt, o.core.LastIndex() }
+func (o *queueObject) Now() int64                      { return o.loop.now() }
+func (o *queueObject) FleetTime() int64                { return o.host.Clock.Now().UnixNano() }
+func (o *queueObject) Terms() protocol.Terms           { return (*member)(o).terms() }
+func (o *queueObject) Dropped(p *queue.Proposal)       { (*member)(o).reportDropped(p) }
+
+func (o *queueObject) Lock() queue.Lock {
+	l := o.applier.Ledger()
+	return queue.Lock{Holder: l.Holder, Successors: l.Successors}
 }
 
 // isEmpty reports whether no proposal waits, is evaluated or is parked.
-func (q *proposalQueue) isEmpty() bool {
-	return len(q.waiting) == 0 && q.evaluation == nil && q.open.Bytes() == 0
+func (q *proposer) isEmpty() bool {
+	return q.Len() == 0 && q.evaluation == nil && q.Open.Bytes() == 0
 }
 
 // gatheredCommands is how many small commands gather while one entry of their group is not committed yet, see mustGather.
@@ -223,34 +236,48 @@ const gatheredCommands = 16
 // An entry costs every member more than another command in an entry does. But answers wake their callers one by one, and so the next
 // commands come one by one. So the more entries are not committed yet, the more commands the next one must have. A large command gains
 // nothing from sharing an entry.
-func (q *proposalQueue) mustGather(m *member) bool {
+func (q *proposer) mustGather(m *member) bool {
 	if m.core.Role() != consensus.Leader {
 		return false // they are refused
 	}
-	last := &q.waiting[len(q.waiting)-1].item
-	return m.loop.blocked || len(q.waiting) < gatheredCommands*m.inflight.Len() && len(last.Body) < 4<<10
+	last := &q.Waiting()[q.Len()-1].Item
+	return m.loop.blocked || q.Len() < gatheredCommands*m.inflight.Len() && len(last.Body) < 4<<10
 }
 
 // wait lets a proposal wait for the next entry. It refuses it if too many wait, as they may while a command of an object runs.
-func (q *proposalQueue) wait(m *member, p *proposal, size int) {
-	if q.intercepts(m, p) || p.hold && m.renewsHold(p) {
+func (q *proposer) wait(m *member, p *queue.Proposal) {
+	if q.intercepts(m, p) || p.Hold && m.renewsHold(p) {
 		return
 	}
-	if len(q.waiting) == 0 {
-		q.waitingBytes = 0
-	}
-	if q.waitingBytes > maxQueuedBytes && !m.applier.Ledger().Releases(&p.item) {
-		p.done(nil, fmt.Errorf("group %q: it is busy with a command: %w", m.spec.Name, group.ErrOverloaded))
+	if q.Bytes() > maxQueuedBytes && !m.applier.Ledger().Releases(&p.Item) {
+		p.Done(nil, fmt.Errorf("group %q: it is busy with a command: %w", m.spec.Name, group.ErrOverloaded))
 		return
 	}
-	q.waiting, q.waitingBytes = append(q.waiting, *p), q.waitingBytes+size
+	q.Push(p)
+}
+
+// renewsHold answers a proposal if it renews a hold. That needs no entry, because only the leader's courier ends a hold
+// that is overdue.
+func (m *member) renewsHold(p *queue.Proposal) bool {
+	_, r, _ := protocol.ReadItem(p.Item.Body)
+	if !r.RenewsHold() {
+		return false
+	}
+	status := protocol.StatusBusy
+	if renew := m.host.config.OnRenewHold; renew != nil && m.applier.Ledger().Holder == r.ID {
+		status = renew(m.spec.Group, r.ID)
+	}
+	p.Done(protocol.StatusResult(status), nil)
+	return true
 }
 
 // proposeWaiting proposes the commands that wait for this group, unless they must gather.
-func (q *proposalQueue) proposeWaiting(m *member) {
-	q.grantReservations(m)
+func (q *proposer) proposeWaiting(m *member) {
+	if q.evaluation == nil || !q.evaluation.locks {
+		q.GrantReservations((*queueObject)(m))
+	}
 	switch {
-	case len(q.waiting) == 0 || q.awaitsState(m):
+	case q.Len() == 0 || q.awaitsState(m):
 	case q.mustGather(m):
 		m.loop.gather(m)
 	default:
@@ -259,13 +286,13 @@ func (q *proposalQueue) proposeWaiting(m *member) {
 }
 
 // proposeGathered packs the commands that wait for this group into entries.
-func (q *proposalQueue) proposeGathered(m *member) {
+func (q *proposer) proposeGathered(m *member) {
 	if m.core.Role() == consensus.Leader {
 		m.upkeep.proposeHold(m)
 		if q.awaitsState(m) {
 			return
 		}
-		if q.dropLate(m) {
+		if q.DropLate((*queueObject)(m)) {
 			return
 		}
 		if m.upkeep.addBuildItem(m); q.evaluate(m) {
@@ -273,63 +300,31 @@ func (q *proposalQueue) proposeGathered(m *member) {
 		}
 		q.checkWaiting(m)
 	}
-	rest := q.waiting
+	rest := q.Waiting()
 	m.traffic.Add(m.loop.now(), len(rest), 0)
 	for now := m.stamp(); len(rest) > 0; {
 		rest = rest[m.proposeBatch(rest, now):]
 	}
-	q.waiting, q.evaluation = emptied(q.waiting), nil
+	q.Pop(q.Len())
+	q.evaluation = nil
 }
 
 // longestTimeout keeps a deadline from overflowing.
 const longestTimeout = 365 * 24 * time.Hour
 
-var errLate = fmt.Errorf("the caller's time was over before the command had its turn: %w", group.ErrOverloaded)
-
-// dropLate refuses the waiting commands whose callers have given up, and reports whether that has left none. They must not be in an evaluation.
-func (q *proposalQueue) dropLate(m *member) bool {
-	now, found := m.loop.now(), false
-	for i := range q.waiting {
-		found = found || q.waiting[i].isLate(now)
-	}
-	if !found {
-		return false
-	}
-	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		late := p.isLate(now)
-		if late {
-			q.waitingBytes -= len(p.item.Body) + logentry.ItemOverhead
-			q.reportDropped(m, &p)
-			p.done(nil, errLate)
-		}
-		return late
-	})
-	return len(q.waiting) == 0
-}
-
-func (p *proposal) isLate(now int64) bool { return p.deadline != 0 && p.deadline < now }
-
-// fitting returns how many proposals, at least one, fit into a batch, and about how large it is.
-func fitting(proposals []proposal) (n, size int) {
-	for size = 16; n < len(proposals) && (n == 0 || size+len(proposals[n].item.Body)+logentry.ItemOverhead <= logentry.BatchBytes); n++ {
-		size += len(proposals[n].item.Body) + logentry.ItemOverhead
-	}
-	return n, size
-}
-
 // proposeBatch proposes an entry with the first proposals, and returns how many fit.
-func (m *member) proposeBatch(proposals []proposal, now int64) int {
-	n, size := fitting(proposals)
+func (m *member) proposeBatch(proposals []queue.Proposal, now int64) int {
+	n, size := queue.Fitting(proposals)
 	b, memory := m.host.newEntry(size)
 	b = logentry.AppendHeader(b, now)
 	first := 0 // the position of the first command
 	// New rules come ahead of the commands, which may need them. But some items count only as the first one.
-	version, kind := m.nextRules(), proposals[0].item.Kind
+	version, kind := m.nextRules(), proposals[0].Item.Kind
 	if version > 0 && kind != protocol.ItemEndUnused && kind != protocol.ItemHold {
 		b, first = logentry.AppendItem(b, &protocol.Item{Kind: protocol.ItemRules, Body: []byte{version}}), 1
 	}
 	for i := range proposals[:n] {
-		b = logentry.AppendItem(b, &proposals[i].item)
+		b = logentry.AppendItem(b, &proposals[i].Item)
 	}
 	if version > 0 && kind == protocol.ItemHold {
 		b = logentry.AppendItem(b, &protocol.Item{Kind: protocol.ItemRules, Body: []byte{version}})
@@ -339,12 +334,16 @@ func (m *member) proposeBatch(proposals []proposal, now int64) int {
 }
 
 // proposeEntry appends an entry to the log, or else refuses its proposals. They are its items from the position first on.
-func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, proposals []proposal, runs map[int]trial.ItemRun) error {
+func (m *member) proposeEntry(
+	entry []byte, memory *bufpool.Buffer, first int, proposals []queue.Proposal, runs map[int]trial.ItemRun,
+) error {
 	index, term, err := m.core.Propose(entry)
 	if err != nil {
 		memory.Release()
 		err = m.refusal(err)
-		refuseAll(proposals, err)
+		for i := range proposals {
+			proposals[i].Done(nil, err)
+		}
 		return err
 	}
 	m.borrowed.Add(index, m.core.LastIndex(), memory)
@@ -354,13 +353,13 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 	sealed := m.applier.Sealed() != 0 && m.appliedAt == index-1
 	for i := range proposals {
 		p := &proposals[i]
-		if sealed = sealed && p.item.Kind != protocol.ItemUnseal; sealed && p.isCall() {
-			p.done = neverUnknown(m.spec.Name, p.done)
+		if sealed = sealed && p.Item.Kind != protocol.ItemUnseal; sealed && p.IsCall() {
+			p.Done = neverUnknown(m.spec.Name, p.Done)
 		}
-		if p.direct != nil {
-			p.direct.Proposed(p.request)
+		if p.Direct != nil {
+			p.Direct.Proposed(p.Request)
 		}
-		b.Waiters[first+i] = inflight.Waiter{Done: p.done, Received: p.received, Trace: p.trace, Evaluated: p.evaluated}
+		b.Waiters[first+i] = inflight.Waiter{Done: p.Done, Received: p.Received, Trace: p.Trace, Evaluated: p.Evaluated}
 	}
 	m.inflight.Push(b)
 	return nil
@@ -396,10 +395,4 @@ func (m *member) notLeader() error {
 		e.Leader = m.routes.NodeOf(m.core, id)
 	}
 	return e
-}
-
-func refuseAll(proposals []proposal, err error) {
-	for i := range proposals {
-		proposals[i].done(nil, err)
-	}
 }

@@ -8,12 +8,12 @@ import (
 )
 
 // overdraws reports whether a command would take too much of the reserve. Reserve.CheckCommand cannot know how many others passed it at the same time.
-func (l *eventLoop) overdraws(p *proposal, size int) bool {
-	if !l.host.wal.Full() || !p.isCall() || p.member.spec.Group.IsCatalog() {
+func (l *eventLoop) overdraws(p *inProposal, size int) bool {
+	if !l.host.wal.Full() || !p.IsCall() || p.member.spec.Group.IsCatalog() {
 		return false
 	}
 	l.drawn += size
-	return l.drawn > reserve.MaxDrawn && !p.member.mayRelease(&p.item, size) || l.host.Health.reserve.ForGroups() <= 0
+	return l.drawn > reserve.MaxDrawn && !p.member.mayRelease(&p.Item, size) || l.host.Health.reserve.ForGroups() <= 0
 }
 
 // trimToRoom removes the entries of a leader's message that the log cannot take now, and returns false if the message must be ignored. Without its

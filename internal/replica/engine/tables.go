@@ -80,7 +80,7 @@ func (e *applyEvents) Used(s *rsm.State) {
 		return
 	}
 	m.whileRunning(func() {
-		if m.role == consensus.Leader && len(m.queue.waiting) == 0 { // any entry will do
+		if m.role == consensus.Leader && m.queue.Len() == 0 { // any entry will do
 			m.upkeep.proposeTime(m, protocol.Item{Kind: protocol.ItemTime})
 		}
 	})

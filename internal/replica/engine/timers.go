@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
 )
@@ -44,7 +45,9 @@ func (u *upkeep) proposeHold(m *member) {
 	if !changed || m.queue.evaluation != nil || u.holding.Swap(true) {
 		return
 	}
-	m.proposeBatch([]proposal{{member: m, item: schedule.HoldItem(operations), done: func([]byte, error) { u.holding.Store(false) }}}, m.stamp())
+	m.proposeBatch([]queue.Proposal{{
+		Item: schedule.HoldItem(operations), Done: func([]byte, error) { u.holding.Store(false) },
+	}}, m.stamp())
 }
 
 // FailedTimers returns how often the command of a timer has failed in groups that were led here.
@@ -91,7 +94,7 @@ func (u *upkeep) proposeDue(m *member) {
 // proposeTime proposes an entry that moves the group's time, unless one is under way or the disk is full. Callers try again.
 func (u *upkeep) proposeTime(m *member, item protocol.Item) {
 	if m.host.Health.reserve.TakesEntries(m.spec.Group) && !m.tablesLackDisk() && !u.firing.Swap(true) {
-		m.queue.waiting = append(m.queue.waiting, proposal{member: m, item: item, done: func([]byte, error) { u.firing.Store(false) }})
+		m.queue.Push(&queue.Proposal{Item: item, Done: func([]byte, error) { u.firing.Store(false) }})
 		m.loop.touch(m)
 	}
 }

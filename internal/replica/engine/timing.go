@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -49,14 +50,14 @@ func (e *evaluation) Overdue() bool { return time.Duration(e.at-e.timed[0].Began
 
 // reportDropped records a proposal whose caller has given up before its turn. An overloaded node drops very many, so only those count that are
 // traced or have waited for a transaction.
-func (q *proposalQueue) reportDropped(m *member, p *proposal) {
-	if p.received == 0 || p.trace == nil && !p.locked {
+func (m *member) reportDropped(p *queue.Proposal) {
+	if p.Received == 0 || p.Trace == nil && !p.Locked {
 		return
 	}
-	c := m.applier.DescribeItem(&p.item)
+	c := m.applier.DescribeItem(&p.Item)
 	c.Unanswered = true
-	c.Add(inflight.WaitPhase(p.locked), time.Duration(m.loop.now()-p.received))
-	m.applier.Report(c, p.trace)
+	c.Add(inflight.WaitPhase(p.Locked), time.Duration(m.loop.now()-p.Received))
+	m.applier.Report(c, p.Trace)
 }
 
 // grantWaits is what a query has waited for until its ReadGrant.
@@ -68,7 +69,10 @@ type grantWaits struct {
 
 // waits returns those of a round that is granted now.
 func (r *readRound) waits(now int64) grantWaits {
-	return grantWaits{at: now, quorum: time.Duration(r.allowedAt - r.began), applied: time.Duration(now - r.allowedAt), locked: r.lockedAt != 0}
+	return grantWaits{
+		at: now, quorum: time.Duration(r.allowedAt - r.began), applied: time.Duration(now - r.allowedAt),
+		locked: r.lockedAt != 0,
+	}
 }
 
 // AfterGrant returns the context for a query that has a grant. It tells the slow log and the trace how long the query has waited.

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -102,7 +103,7 @@ func (u *upkeep) reviewed(m *member, r *review, item protocol.Item, o *handover.
 	}
 	r.running = true
 	u.proposeHold(m)
-	m.proposeBatch([]proposal{{member: m, item: item, done: func(_ []byte, err error) {
+	m.proposeBatch([]queue.Proposal{{Item: item, Done: func(_ []byte, err error) {
 		m.loop.call(func() {
 			if r.running = false; err == nil {
 				r.again = m.loop.now() // there may be more

@@ -9,7 +9,7 @@ var directMutants = []Mutant{
 	},
 	{
 		Name: "parked-transaction-outlives-its-term", Hazard: 301, File: "internal/replica/engine/direct.go",
-		Old: "p.direct.Term() != m.core.Term()", New: "p.direct.Term() > m.core.Term()",
+		Old: "p.Direct.Term() != m.core.Term()", New: "p.Direct.Term() > m.core.Term()",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard301_", Why: "a member must lose and regain the leadership while one vote is in flight",
 	},
 	{

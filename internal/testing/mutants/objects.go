@@ -37,10 +37,10 @@ var objectMutants = []Mutant{
 		Name: "object-answers-an-error-before-its-commit", Hazard: 164, File: "internal/replica/engine/evaluate.go",
 		Old: "\tn := done.Items\n",
 		New: `	n := done.Items
-	for i := range q.waiting[:n] {
+	for i := range q.Waiting()[:n] {
 		if run := done.Runs[done.Timers+i]; run.Err != nil {
-			q.waiting[i].done(protocol.EncodeResult(nil, nil, run.Err), nil)
-			q.waiting[i].done = func([]byte, error) {}
+			q.Waiting()[i].Done(protocol.EncodeResult(nil, nil, run.Err), nil)
+			q.Waiting()[i].Done = func([]byte, error) {}
 		}
 	}
 `,

@@ -143,11 +143,6 @@ func (l *Ledger) Counts() (keys, messages int64) {
 	return int64(l.keys.Load()), int64(l.messages.Load())
 }
 
-// Passes is transaction.Passes.
-func (l *Ledger) Passes(it *protocol.Item) bool {
-	return transaction.Passes(it, l.Holder, l.Successors)
-}
-
 // Releases reports whether an item may be what all others wait for, since it can end the transaction that holds the object, or one of its successors.
 func (l *Ledger) Releases(it *protocol.Item) bool {
 	return l.Holder != protocol.ID{} && it.Kind == protocol.ItemRequest && transaction.Passes(it, l.Holder, nil) && !transaction.Conflicts(it, l.Holder)

@@ -1,22 +1,21 @@
-package engine
+package queue
 
 import (
 	"slices"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // However many transactions come that hold other groups, one that begins here gets its turn.
 func TestPreparesGoFirstButNobodyStarves(t *testing.T) {
-	waiting := numbered(proposal{request: protocol.RequestBegin}, proposal{request: protocol.RequestBegin})
+	waiting := numbered(Proposal{Request: protocol.RequestBegin}, Proposal{Request: protocol.RequestBegin})
 	var served []uint64 // 0 for a prepare
 	for !slices.Contains(served, 2) && len(served) < 100 {
-		waiting = append(waiting, proposal{request: protocol.RequestPrepare, holdsOthers: true})
+		waiting = append(waiting, Proposal{Request: protocol.RequestPrepare, HoldsOthers: true})
 		preferPrepare(waiting)
-		served, waiting = append(served, waiting[0].item.Sequence), waiting[1:]
+		served, waiting = append(served, waiting[0].Item.Sequence), waiting[1:]
 	}
 	prepares := make([]uint64, mostOvertakes)
 	if want := slices.Concat(prepares, []uint64{1}, prepares, []uint64{2}); !slices.Equal(served, want) {
@@ -25,39 +24,39 @@ func TestPreparesGoFirstButNobodyStarves(t *testing.T) {
 }
 
 // numbered counts proposals from 1 on.
-func numbered(waiting ...proposal) []proposal {
+func numbered(waiting ...Proposal) []Proposal {
 	for i := range waiting {
-		waiting[i].item.Sequence = uint64(i + 1)
+		waiting[i].Item.Sequence = uint64(i + 1)
 	}
 	return waiting
 }
 
-func expectOrder(t *testing.T, waiting []proposal, want ...uint64) {
+func expectOrder(t *testing.T, waiting []Proposal, want ...uint64) {
 	t.Helper()
-	if !slices.EqualFunc(waiting, want, func(p proposal, n uint64) bool { return p.item.Sequence == n }) {
+	if !slices.EqualFunc(waiting, want, func(p Proposal, n uint64) bool { return p.Item.Sequence == n }) {
 		var got []uint64
 		for _, p := range waiting {
-			got = append(got, p.item.Sequence)
+			got = append(got, p.Item.Sequence)
 		}
 		t.Fatalf("the order is %v, want %v", got, want)
 	}
 }
 
-func requestProposal(r protocol.Request) proposal {
-	return proposal{request: r.Kind, item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
+func requestProposal(r protocol.Request) Proposal {
+	return Proposal{Request: r.Kind, Item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
 }
 
 func TestAdvanceKeepsTheOrderOfBothKinds(t *testing.T) {
 	const count = 6
 	for set := range 1 << count {
 		var wanted, others []uint64
-		isWanted := func(p *proposal) bool { return set>>(p.item.Sequence-1)&1 != 0 }
-		waiting := numbered(make([]proposal, count)...)
+		isWanted := func(p *Proposal) bool { return set>>(p.Item.Sequence-1)&1 != 0 }
+		waiting := numbered(make([]Proposal, count)...)
 		for _, p := range waiting {
 			if isWanted(&p) {
-				wanted = append(wanted, p.item.Sequence)
+				wanted = append(wanted, p.Item.Sequence)
 			} else {
-				others = append(others, p.item.Sequence)
+				others = append(others, p.Item.Sequence)
 			}
 		}
 		n := advance(waiting, isWanted)
@@ -67,12 +66,12 @@ func TestAdvanceKeepsTheOrderOfBothKinds(t *testing.T) {
 }
 
 func TestReleasesGoFirstInTheOrderOfTheirSeries(t *testing.T) {
-	resolve := func(id byte) proposal {
+	resolve := func(id byte) Proposal {
 		return requestProposal(protocol.Request{Kind: protocol.RequestResolve, ID: protocol.ID{id}})
 	}
-	l := &applier.Ledger{Successors: []protocol.ID{{2}, {3}, {4}, {5}}}
+	l := Lock{Successors: []protocol.ID{{2}, {3}, {4}, {5}}}
 	l.Holder = protocol.ID{1}
-	waiting := numbered(proposal{}, resolve(5), resolve(3), resolve(2), resolve(1))
+	waiting := numbered(Proposal{}, resolve(5), resolve(3), resolve(2), resolve(1))
 	n, mayFree := advanceReleases(waiting, l)
 	if mayFree {
 		t.Error("the object may be free while a release is missing")
@@ -82,20 +81,20 @@ func TestReleasesGoFirstInTheOrderOfTheirSeries(t *testing.T) {
 }
 
 // inSeries returns a prepare that can share a lock with others of its coordinator.
-func inSeries(coordinator string) proposal {
+func inSeries(coordinator string) Proposal {
 	r := protocol.Request{Kind: protocol.RequestPrepare, Name: coordinator, Number: uint64(protocol.Direct), Previous: protocol.PrepareInSeries}
-	return proposal{request: r.Kind, item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
+	return Proposal{Request: r.Kind, Item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
 }
 
 func TestTheNextLockerTakesItsSeriesAlong(t *testing.T) {
-	waiting := numbered(proposal{}, inSeries("x"), inSeries("y"), inSeries(""), inSeries("x"), inSeries("y"))
+	waiting := numbered(Proposal{}, inSeries("x"), inSeries("y"), inSeries(""), inSeries("x"), inSeries("y"))
 	chooseLocker(waiting, 1)
 	expectOrder(t, waiting, 1, 2, 5, 3, 4, 6)
 }
 
 func TestASeriesDoesNotStarveOtherLockers(t *testing.T) {
 	member := inSeries("x")
-	waiting := numbered(member, proposal{request: protocol.RequestBegin}, member, member)
+	waiting := numbered(member, Proposal{Request: protocol.RequestBegin}, member, member)
 	for range mostOvertakes {
 		gatherSeries(waiting)
 		expectOrder(t, waiting, 1, 3, 4, 2)
@@ -106,8 +105,8 @@ func TestASeriesDoesNotStarveOtherLockers(t *testing.T) {
 }
 
 func TestCommandsDoNotStarveALocker(t *testing.T) {
-	voted := proposal{request: protocol.RequestVoted, direct: new(parked.Transaction)}
-	waiting := numbered(proposal{}, voted, proposal{request: protocol.RequestBegin}, proposal{request: protocol.RequestBegin})
+	voted := Proposal{Request: protocol.RequestVoted, Direct: new(parked.Transaction)}
+	waiting := numbered(Proposal{}, voted, Proposal{Request: protocol.RequestBegin}, Proposal{Request: protocol.RequestBegin})
 	for range mostOvertakes {
 		chooseLocker(waiting, 2)
 		expectOrder(t, waiting, 1, 2, 3, 4)
@@ -119,12 +118,12 @@ func TestCommandsDoNotStarveALocker(t *testing.T) {
 func TestOnlyThePrepareWhoseTurnItIsOutlastsAConflict(t *testing.T) {
 	for mayBeFree, left := range map[bool][]uint64{false: {1, 4, 5}, true: {1, 2, 4, 5}} {
 		busy := 0
-		prepare := func(id byte, waits bool) proposal {
+		prepare := func(id byte, waits bool) Proposal {
 			p := requestProposal(protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{id}, Brief: !waits})
-			p.done = func([]byte, error) { busy++ }
+			p.Done = func([]byte, error) { busy++ }
 			return p
 		}
-		q := proposalQueue{waiting: numbered(proposal{}, prepare(2, false), prepare(3, false), prepare(4, true), prepare(1, false))}
+		q := Queue{waiting: numbered(Proposal{}, prepare(2, false), prepare(3, false), prepare(4, true), prepare(1, false))}
 		q.answerConflicts(protocol.ID{1}, mayBeFree)
 		if expectOrder(t, q.waiting, left...); busy+len(left) != 5 {
 			t.Errorf("%d prepares were answered, and %d proposals are left", busy, len(left))

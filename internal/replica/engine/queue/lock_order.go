@@ -1,9 +1,8 @@
-package engine
+package queue
 
 import (
 	"slices"
 
-	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
@@ -18,36 +17,54 @@ import (
 //
 // One entry thus releases a lock, serves all that has waited for it, and takes the next lock.
 
+// A Lock names the transaction that holds an object, if any, and those of its series that come after it.
+type Lock struct {
+	Holder     protocol.ID
+	Successors []protocol.ID
+}
+
+func (l Lock) isHeld() bool { return l.Holder != protocol.ID{} }
+
+func (l Lock) passes(it *protocol.Item) bool { return transaction.Passes(it, l.Holder, l.Successors) }
+
+// hasUnapplied reports whether the log has entries that may have changed the lock.
+func hasUnapplied(o Object) bool {
+	applied, last := o.Indexes()
+	return applied != last
+}
+
 // mostOvertakes is how often a transaction that wants the lock gives way to each kind of other work. So none starves.
 const mostOvertakes = 8
 
-// wantsLock reports whether a proposal may lock the object.
-func (p *proposal) wantsLock() bool {
-	return p.request == protocol.RequestBegin || p.request == protocol.RequestPrepare
+// WantsLock reports whether a proposal may lock the object.
+func (p *Proposal) WantsLock() bool {
+	return p.Request == protocol.RequestBegin || p.Request == protocol.RequestPrepare
 }
 
 // series returns protocol.Request.SeriesOf for a proposal that wants the lock.
-func (p *proposal) series() string {
-	_, r, _ := protocol.ReadItem(p.item.Body)
+func (p *Proposal) series() string {
+	_, r, _ := protocol.ReadItem(p.Item.Body)
 	return r.SeriesOf()
 }
 
-// awaitsRelease reports whether all proposals wait for the transaction that holds the object.
-func (q *proposalQueue) awaitsRelease(m *member) bool {
-	l := m.applier.Ledger()
-	if l.Holder == (protocol.ID{}) || m.appliedAt != m.core.LastIndex() {
+// AwaitsRelease reports whether all proposals wait for the transaction that holds the object.
+func (q *Queue) AwaitsRelease(o Object) bool {
+	l := o.Lock()
+	if !l.isHeld() || hasUnapplied(o) {
 		return false
 	}
-	q.dropExpired(m, l)
+	q.dropExpired(o, l)
 	all := true
 	for i := range q.waiting {
 		p := &q.waiting[i]
-		if l.Passes(&p.item) {
+		if l.passes(&p.Item) {
 			return false
 		}
-		p.locked = true
-		if p.request == protocol.RequestVoted && p.direct.GivesUp(l.Holder, m.loop.now()) {
-			p.decline(m.terms())
+		p.Locked = true
+		if p.Request == protocol.RequestVoted && p.Direct.GivesUp(l.Holder, o.Now()) {
+			q.bytes -= p.Size()
+			p.Decline(o.Terms())
+			q.bytes += p.Size()
 			all = false
 		}
 	}
@@ -55,79 +72,63 @@ func (q *proposalQueue) awaitsRelease(m *member) bool {
 }
 
 // dropExpired refuses the proposals that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
-func (q *proposalQueue) dropExpired(m *member, l *applier.Ledger) {
-	now := m.host.Clock.Now().UnixNano()
-	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		expired := p.expires != 0 && p.expires < now && !l.Passes(&p.item)
-		if expired {
-			q.reportDropped(m, &p)
-			p.done(nil, retryable.Errorf(retryable.ErrLocked, "group %q: other transactions have held it for too long", m.spec.Name))
+func (q *Queue) dropExpired(o Object, l Lock) {
+	now := o.FleetTime()
+	q.Refuse(func(_ int, p *Proposal) error {
+		if p.Expires == 0 || p.Expires >= now || l.passes(&p.Item) {
+			return nil
 		}
-		return expired
+		o.Dropped(p)
+		return retryable.Errorf(retryable.ErrLocked, "group %q: other transactions have held it for too long", o.Name())
 	})
 }
 
 // dropAbandonedHolds answers the requests for holds that nobody may wait for, since each would stop the object for a second. Those are the requests
 // whose release has come already, and all of them if a hold has expired: its caller may have died with many functions. The others ask again.
-func (q *proposalQueue) dropAbandonedHolds() {
+func (q *Queue) dropAbandonedHolds() {
 	var released []protocol.ID
 	expired := false
 	for i := range q.waiting {
-		if p := &q.waiting[i]; p.hold && p.request == protocol.RequestResolve {
-			head := protocol.Peek(&p.item)
+		if p := &q.waiting[i]; p.Hold && p.Request == protocol.RequestResolve {
+			head := protocol.Peek(&p.Item)
 			released, expired = append(released, head.ID), expired || head.Brief
 		}
 	}
 	if len(released) == 0 {
 		return
 	}
-	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		drop := p.hold && p.request == protocol.RequestPrepare && (expired || slices.Contains(released, protocol.Peek(&p.item).ID))
+	q.remove(func(_ int, p *Proposal) bool {
+		drop := p.Hold && p.Request == protocol.RequestPrepare && (expired || slices.Contains(released, protocol.Peek(&p.Item).ID))
 		if drop {
-			p.done(protocol.StatusResult(protocol.StatusBusy), nil)
+			p.Done(protocol.StatusResult(protocol.StatusBusy), nil)
 		}
 		return drop
 	})
 }
 
-// renewsHold answers a proposal if it renews a hold. That needs no entry, because only the leader's courier ends a hold
-// that is overdue.
-func (m *member) renewsHold(p *proposal) bool {
-	_, r, _ := protocol.ReadItem(p.item.Body)
-	if !r.RenewsHold() {
-		return false
-	}
-	status := protocol.StatusBusy
-	if renew := m.host.config.OnRenewHold; renew != nil && m.applier.Ledger().Holder == r.ID {
-		status = renew(m.spec.Group, r.ID)
-	}
-	p.done(protocol.StatusResult(status), nil)
-	return true
-}
-
 // order sorts the proposals for the next entry, and returns how many of them it may have.
-func (q *proposalQueue) order(m *member) int {
+func (q *Queue) order(o Object) int {
 	q.dropAbandonedHolds()
-	l, reserved := m.applier.Ledger(), q.open.Reserved()
+	l, reserved := o.Lock(), q.Open.Reserved()
 	first, mayBeFree := 0, true
-	if l.Holder != (protocol.ID{}) {
-		q.dropExpired(m, l)
+	if l.isHeld() {
+		q.dropExpired(o, l)
 		first, mayBeFree = advanceReleases(q.waiting, l)
-		mayBeFree = mayBeFree || m.appliedAt != m.core.LastIndex()
+		mayBeFree = mayBeFree || hasUnapplied(o)
 		q.answerConflicts(l.Holder, mayBeFree && !reserved)
 		for i := first; i < len(q.waiting); i++ {
-			q.waiting[i].locked = true
+			q.waiting[i].Locked = true
 		}
 		// The holder's caller gets the outcome with the entry that decides.
-		first += advance(q.waiting[first:], func(p *proposal) bool { return protocol.Collects(&p.item) })
+		first += advance(q.waiting[first:], func(p *Proposal) bool { return protocol.Collects(&p.Item) })
 		// Each transaction ahead of a freeze could wait for seconds for an object that the same rewind has frozen.
-		first += advance(q.waiting[first:], func(p *proposal) bool { return protocol.Freezes(&p.item) })
+		first += advance(q.waiting[first:], func(p *Proposal) bool { return protocol.Freezes(&p.Item) })
 	} else if reserved {
-		q.dropExpired(m, l)
+		q.dropExpired(o, l)
 		q.answerConflicts(l.Holder, false)
 	}
 	rest := q.waiting[first:]
-	others := advance(rest, func(p *proposal) bool { return !p.wantsLock() })
+	others := advance(rest, func(p *Proposal) bool { return !p.WantsLock() })
 	if reserved {
 		return first + others
 	}
@@ -139,13 +140,13 @@ func (q *proposalQueue) order(m *member) int {
 
 // advanceReleases moves the proposals to the front that need not wait for the holder, and then the releases of its successors in their order.
 // It returns their number, and whether they may leave the object free.
-func advanceReleases(waiting []proposal, l *applier.Ledger) (n int, mayFree bool) {
-	n = advance(waiting, func(p *proposal) bool { return l.Passes(&p.item) && !transaction.Conflicts(&p.item, l.Holder) })
+func advanceReleases(waiting []Proposal, l Lock) (n int, mayFree bool) {
+	n = advance(waiting, func(p *Proposal) bool { return l.passes(&p.Item) && !transaction.Conflicts(&p.Item, l.Holder) })
 	if n == 0 {
 		return 0, false
 	}
 	for _, id := range l.Successors {
-		found := advance(waiting[n:], func(p *proposal) bool { return transaction.Resolves(&p.item) == id })
+		found := advance(waiting[n:], func(p *Proposal) bool { return transaction.Resolves(&p.Item) == id })
 		if found == 0 {
 			return n, false
 		}
@@ -155,11 +156,11 @@ func advanceReleases(waiting []proposal, l *applier.Ledger) (n int, mayFree bool
 }
 
 // advance moves the wanted proposals to the front, and returns their number. Both kinds keep their order.
-func advance(waiting []proposal, wanted func(*proposal) bool) (n int) {
+func advance(waiting []Proposal, wanted func(*Proposal) bool) (n int) {
 	for n < len(waiting) && wanted(&waiting[n]) {
 		n++
 	}
-	var passed []proposal
+	var passed []Proposal
 	for from, i := n, n+1; i < len(waiting); i++ {
 		if wanted(&waiting[i]) {
 			passed = append(passed, waiting[from:i]...)
@@ -173,20 +174,20 @@ func advance(waiting []proposal, wanted func(*proposal) bool) (n int) {
 
 // answerConflicts tells the prepares that do not wait that the object is busy. An entry for that would delay the holder's release. If the next entry
 // may find the object free, the prepare whose turn it is then keeps its place.
-func (q *proposalQueue) answerConflicts(holder protocol.ID, mayBeFree bool) {
-	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		busy := !mayBeFree && p.request == protocol.RequestPrepare && transaction.Conflicts(&p.item, holder)
+func (q *Queue) answerConflicts(holder protocol.ID, mayBeFree bool) {
+	q.remove(func(_ int, p *Proposal) bool {
+		busy := !mayBeFree && p.Request == protocol.RequestPrepare && transaction.Conflicts(&p.Item, holder)
 		if busy {
-			p.done(protocol.StatusResult(protocol.StatusBusy), nil)
+			p.Done(protocol.StatusResult(protocol.StatusBusy), nil)
 		}
-		mayBeFree = mayBeFree && !p.wantsLock()
+		mayBeFree = mayBeFree && !p.WantsLock()
 		return busy
 	})
 }
 
 // chooseLocker picks the transaction that locks the object next, among those from a position on. If it has had no room in several entries, it moves
 // ahead of the other work, but not of a decision that relies on its reservation.
-func chooseLocker(waiting []proposal, lockers int) {
+func chooseLocker(waiting []Proposal, lockers int) {
 	preferPrepare(waiting[lockers:])
 	gatherSeries(waiting[lockers:])
 	next := waiting[lockers]
@@ -194,13 +195,13 @@ func chooseLocker(waiting []proposal, lockers int) {
 		waiting[lockers].putOff++
 		return
 	}
-	first := advance(waiting[:lockers], func(p *proposal) bool { return p.request == protocol.RequestVoted && p.direct.AgainstOrder() })
+	first := advance(waiting[:lockers], func(p *Proposal) bool { return p.Request == protocol.RequestVoted && p.Direct.AgainstOrder() })
 	copy(waiting[first+1:lockers+1], waiting[first:lockers])
 	waiting[first] = next
 }
 
 // gatherSeries moves the transactions that can share the lock with the first one behind it, unless they would overtake another one too often.
-func gatherSeries(lockers []proposal) {
+func gatherSeries(lockers []Proposal) {
 	if len(lockers) < 3 {
 		return
 	}
@@ -226,11 +227,11 @@ func gatherSeries(lockers []proposal) {
 
 // preferPrepare lets a transaction that holds other groups lock this one before a transaction that holds none yet. In the order of their arrival, each
 // would wait for the other ones' whole queues while it holds its groups, and under load these waits would grow to many seconds.
-func preferPrepare(lockers []proposal) {
-	if lockers[0].holdsOthers || lockers[0].overtaken >= mostOvertakes {
+func preferPrepare(lockers []Proposal) {
+	if lockers[0].HoldsOthers || lockers[0].overtaken >= mostOvertakes {
 		return
 	}
-	if i := slices.IndexFunc(lockers, func(p proposal) bool { return p.holdsOthers }); i > 0 {
+	if i := slices.IndexFunc(lockers, func(p Proposal) bool { return p.HoldsOthers }); i > 0 {
 		lockers[0].overtaken++
 		p := lockers[i]
 		copy(lockers[1:i+1], lockers[:i])
