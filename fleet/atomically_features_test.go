@@ -5,10 +5,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,37 +22,6 @@ import (
 
 // These tests cross group.Atomically with the other features of objects. The time is virtual.
 
-// A sightings counts what has happened, by its description.
-type sightings struct {
-	mu     sync.Mutex
-	counts map[string]int
-}
-
-func (s *sightings) add(what ...any) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.counts == nil {
-		s.counts = make(map[string]int)
-	}
-	s.counts[strings.TrimSpace(fmt.Sprintln(what...))]++
-}
-
-// expect checks that each of some things has happened once since the last call, and nothing else.
-func (s *sightings) expect(t *testing.T, once ...string) {
-	t.Helper()
-	time.Sleep(5 * time.Second)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	want := make(map[string]int)
-	for _, what := range once {
-		want[what]++
-	}
-	if !maps.Equal(s.counts, want) {
-		t.Errorf("these have happened: %v, want %v", s.counts, want)
-	}
-	clear(s.counts)
-}
-
 func TestWhatAFunctionStartsBeginsOnceWithItsCommit(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		var seen sightings
@@ -62,11 +29,11 @@ func TestWhatAFunctionStartsBeginsOnceWithItsCommit(t *testing.T) {
 		d := group.DefineObject("starter", func() *int { return new(int) }).OnDemand(group.OnDemand{})
 		nothing := func(*int, int) (group.None, error) { return group.None{}, nil }
 		ring, hear := group.Command(d, "ring", nothing), group.Command(d, "hear", nothing)
-		mail := group.Effect(d, "mail", func(_ context.Context, _ group.Caller, _ string, n int) error { seen.add("effect", n); return nil })
+		mail := group.Effect(d, "mail", func(_ context.Context, _ group.Caller, _ string, n int) error { seen.Add("effect", n); return nil })
 		feed := group.Stream[int](d, "feed")
 		group.Consume(feed, "reader", func(_ context.Context, _ group.Caller, _ string, items []group.Item[int]) error {
 			for _, item := range items {
-				seen.add("item", item.Value)
+				seen.Add("item", item.Value)
 			}
 			return nil
 		})
@@ -78,7 +45,7 @@ func TestWhatAFunctionStartsBeginsOnceWithItsCommit(t *testing.T) {
 			return n, errors.Join(err, ring.Schedule(m, "", m.Time, n), mail.Do(m, "", n), hear.Send(m, "receiver", n))
 		})
 		hooks := group.Hooks{OnCommand: func(name string, _ group.Meta, command, _ []byte, _ error) {
-			seen.add(name, typedef.Operation(command))
+			seen.Add(name, typedef.Operation(command))
 		}}
 		node := fleettest.Start(t, 3, group.WithHooks(d, hooks)).Node(0)
 
@@ -97,16 +64,16 @@ func TestWhatAFunctionStartsBeginsOnceWithItsCommit(t *testing.T) {
 						want = append(want, name+" start", name+" ring", "receiver hear", fmt.Sprint("effect ", n), fmt.Sprint("item ", n))
 					}
 					time.Sleep(100 * time.Millisecond)
-					if seen.mu.Lock(); len(seen.counts) > 0 {
-						t.Errorf("%s: before the commit: %v", c.name, seen.counts)
+					if seen.Mu.Lock(); len(seen.Counts) > 0 {
+						t.Errorf("%s: before the commit: %v", c.name, seen.Counts)
 					}
-					seen.mu.Unlock()
+					seen.Mu.Unlock()
 					return want, own
 				})
 				if err != own {
 					t.Fatalf("%s: %v", c.name, err)
 				}
-				seen.expect(t, want...)
+				seen.Expect(t, want...)
 			}
 		}
 	})
@@ -114,13 +81,13 @@ func TestWhatAFunctionStartsBeginsOnceWithItsCommit(t *testing.T) {
 
 func TestEffectsAndConsumersRunFunctions(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := tillFleet{tills: newTills(), t: t, ctx: patiently(t)}
+		f := tillFleet{Tills: newTills(), T: t, Ctx: patiently(t)}
 		move := func(ctx context.Context, c group.Caller, key string, cents int) error {
 			_, err := group.AtomicallyWithKey(ctx, c, f.KeyIn("a", key), func(tx group.Caller) (int, error) {
-				if _, err := f.add.Call(ctx, tx, "a", -cents); err != nil {
+				if _, err := f.Add.Call(ctx, tx, "a", -cents); err != nil {
 					return 0, err
 				}
-				return f.add.Call(ctx, tx, "b", cents)
+				return f.Add.Call(ctx, tx, "b", cents)
 			})
 			return err
 		}
@@ -141,12 +108,12 @@ func TestEffectsAndConsumersRunFunctions(t *testing.T) {
 			return position, errors.Join(err, pay.Do(m, "", 1))
 		})
 		node := fleettest.Start(t, 1, f.Definition).Node(0)
-		f.callers = []group.Caller{node, node, node}
-		_, err := order.Call(f.ctx, node, "a")
+		f.Callers = []group.Caller{node, node, node}
+		_, err := order.Call(f.Ctx, node, "a")
 		noErrors(t, err)
 		time.Sleep(30 * time.Second)
-		f.expect("a", 89)
-		f.expect("b", 11)
+		f.Expect("a", 89)
+		f.Expect("b", 11)
 	})
 }
 
@@ -155,7 +122,7 @@ func withOneTillNode(t *testing.T, more []group.Type, ts *tills, test func(tillF
 	fleettest.Synctest(t, func(t *testing.T) {
 		nodes := fleettest.Start(t, 1, append(more, ts.Definition)...)
 		n := nodes.Node(0)
-		test(tillFleet{tills: ts, t: t, ctx: patiently(t), callers: []group.Caller{n, n, n}}, nodes)
+		test(tillFleet{Tills: ts, T: t, Ctx: patiently(t), Callers: []group.Caller{n, n, n}}, nodes)
 	})
 }
 
@@ -164,25 +131,25 @@ func TestAFunctionEndsAnObject(t *testing.T) {
 	empty := group.Command0WithMeta(ts.Definition, "empty", func(m group.Meta, s *tillState) (int, error) { group.End(m); return s.Cents, nil })
 	withOneTillNode(t, nil, ts, func(f tillFleet, _ *fleettest.Fleet) {
 		for _, names := range [][2]string{{"a", "b"}, {"d", "c"}} { // it coordinates, or it takes part
-			f.pay(names[0], 5)
-			_, err := group.Atomically(f.ctx, f.callers[0], func(tx group.Caller) (int, error) {
-				cents, err := empty.Call(f.ctx, tx, names[0])
+			f.Pay(names[0], 5)
+			_, err := group.Atomically(f.Ctx, f.Callers[0], func(tx group.Caller) (int, error) {
+				cents, err := empty.Call(f.Ctx, tx, names[0])
 				if err != nil {
 					return 0, err
 				}
-				f.expect(names[0], 5)
-				if _, err := f.add.Call(f.ctx, tx, names[0], 1); !errors.Is(err, group.ErrInvalidArgument) || !strings.Contains(err.Error(), "has ended") {
-					f.t.Errorf("a call after the end returns %v", err)
+				f.Expect(names[0], 5)
+				if _, err := f.Add.Call(f.Ctx, tx, names[0], 1); !errors.Is(err, group.ErrInvalidArgument) || !strings.Contains(err.Error(), "has ended") {
+					f.T.Errorf("a call after the end returns %v", err)
 				}
-				return f.add.Call(f.ctx, tx, names[1], cents)
+				return f.Add.Call(f.Ctx, tx, names[1], cents)
 			})
-			noErrors(f.t, err)
-			f.expect(names[0], 0)
-			f.expect(names[1], 5)
+			noErrors(f.T, err)
+			f.Expect(names[0], 0)
+			f.Expect(names[1], 5)
 		}
 		time.Sleep(30 * time.Second)
-		if names := fmt.Sprint(f.objects()); names != "[b c]" {
-			f.t.Errorf("the objects are %s", names)
+		if names := fmt.Sprint(f.Objects()); names != "[b c]" {
+			f.T.Errorf("the objects are %s", names)
 		}
 	})
 }
@@ -191,14 +158,14 @@ func TestAStateMachineTakesNoPartInAFunction(t *testing.T) {
 	machines := group.Define("machine", func() *int { return new(int) }).OnDemand(group.OnDemand{})
 	bump := group.Command0(machines, "bump", func(n *int) (int, error) { *n++; return *n, nil })
 	withOneTillNode(t, []group.Type{machines}, newTills(), func(f tillFleet, _ *fleettest.Fleet) {
-		_, err := bump.Call(f.ctx, f.callers[0], "old")
-		noErrors(f.t, err)
+		_, err := bump.Call(f.Ctx, f.Callers[0], "old")
+		noErrors(f.T, err)
 		for _, name := range []string{"old", "new"} {
-			_, called := group.Atomically(f.ctx, f.callers[0], func(tx group.Caller) (int, error) { return bump.Call(f.ctx, tx, name) })
-			_, keyed := group.AtomicallyWithKey(f.ctx, f.callers[0], machines.KeyIn(name, "k"), func(group.Caller) (int, error) { return 0, nil })
+			_, called := group.Atomically(f.Ctx, f.Callers[0], func(tx group.Caller) (int, error) { return bump.Call(f.Ctx, tx, name) })
+			_, keyed := group.AtomicallyWithKey(f.Ctx, f.Callers[0], machines.KeyIn(name, "k"), func(group.Caller) (int, error) { return 0, nil })
 			for _, err := range []error{called, keyed} {
 				if !errors.Is(err, group.ErrInvalidArgument) || !strings.Contains(err.Error(), "is a state machine") {
-					f.t.Errorf("%s: %v", name, err)
+					f.T.Errorf("%s: %v", name, err)
 				}
 			}
 		}
@@ -211,12 +178,12 @@ func TestTheLimitsOfTransactionsApplyToFunctions(t *testing.T) {
 	take := group.Command(ts.Definition, "take", func(s *tillState, _ []byte) (int, error) { s.Cents++; return 0, nil })
 	give := group.Command(ts.Definition, "give", func(s *tillState, size int) ([]byte, error) { s.Cents++; return make([]byte, size), nil })
 	withOneTillNode(t, nil, ts, func(f tillFleet, _ *fleettest.Fleet) {
-		add := func(tx group.Caller, name string) error { _, err := f.add.Call(f.ctx, tx, name, 1); return err }
+		add := func(tx group.Caller, name string) error { _, err := f.Add.Call(f.Ctx, tx, name, 1); return err }
 		send := func(tx group.Caller, name string) error {
-			_, err := take.Call(f.ctx, tx, name, make([]byte, 400<<10))
+			_, err := take.Call(f.Ctx, tx, name, make([]byte, 400<<10))
 			return err
 		}
-		get := func(tx group.Caller, name string) error { _, err := give.Call(f.ctx, tx, name, 400<<10); return err }
+		get := func(tx group.Caller, name string) error { _, err := give.Call(f.Ctx, tx, name, 400<<10); return err }
 		applied := 0
 		for _, c := range []struct {
 			call           func(group.Caller, string) error
@@ -227,23 +194,23 @@ func TestTheLimitsOfTransactionsApplyToFunctions(t *testing.T) {
 			{send, 2, 2, nil}, {send, 3, 1, group.ErrCommandTooLarge}, {send, 3, 3, group.ErrCommandTooLarge},
 			{get, 2, 2, nil}, {get, 3, 1, group.ErrStateTooLarge}, {get, 3, 3, group.ErrStateTooLarge},
 		} {
-			_, err := group.Atomically(f.ctx, f.callers[0], func(tx group.Caller) (_ group.None, err error) {
+			_, err := group.Atomically(f.Ctx, f.Callers[0], func(tx group.Caller) (_ group.None, err error) {
 				for i := 0; i < c.calls && err == nil; i++ {
 					err = c.call(tx, fmt.Sprint(i%c.objects))
 				}
 				return group.None{}, err
 			})
 			if !errors.Is(err, c.want) || err != nil && group.OutcomeOf(err) != group.Final {
-				f.t.Errorf("%d calls on %d objects return %v (%v), want %v", c.calls, c.objects, err, group.OutcomeOf(err), c.want)
+				f.T.Errorf("%d calls on %d objects return %v (%v), want %v", c.calls, c.objects, err, group.OutcomeOf(err), c.want)
 			}
 			if err == nil {
 				applied += c.calls / c.objects
 			}
-			f.expect("0", applied)
+			f.Expect("0", applied)
 		}
-		_, err := group.AtomicallyWithKey(f.ctx, f.callers[0], f.KeyIn("0", "k"), func(group.Caller) ([]byte, error) { return make([]byte, 2<<20), nil })
+		_, err := group.AtomicallyWithKey(f.Ctx, f.Callers[0], f.KeyIn("0", "k"), func(group.Caller) ([]byte, error) { return make([]byte, 2<<20), nil })
 		if !errors.Is(err, group.ErrCommandTooLarge) {
-			f.t.Errorf("a large value returns %v", err)
+			f.T.Errorf("a large value returns %v", err)
 		}
 	})
 }
@@ -253,14 +220,14 @@ func TestFunctionsWaitForTheEndOfAnUpgrade(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		f := newOldFleet(t, 3, feature.Release5)
 		run := func() error {
-			_, err := group.Atomically(f.ctx, f.nodes[0], func(tx group.Caller) (any, error) { return f.jars.add.Call(f.ctx, tx, "a", 1) })
+			_, err := group.Atomically(f.Ctx, f.Nodes[0], func(tx group.Caller) (any, error) { return f.Jars.Add.Call(f.Ctx, tx, "a", 1) })
 			return err
 		}
-		f.upgrade(0, 1)
+		f.Upgrade(0, 1)
 		if err := run(); !errors.Is(err, group.ErrInvalidArgument) || !strings.Contains(err.Error(), typedef.Upgrading) {
 			t.Errorf("beside a node of release 5: %v", err)
 		}
-		f.upgrade(2)
+		f.Upgrade(2)
 		noErrors(t, run())
 	})
 }
@@ -268,30 +235,30 @@ func TestFunctionsWaitForTheEndOfAnUpgrade(t *testing.T) {
 func TestTheLockOfATransactionCannotBeReleasedAsAHold(t *testing.T) {
 	withOneTillNode(t, nil, newTills(), func(f tillFleet, nodes *fleettest.Fleet) {
 		n := nodes.Node(0)
-		f.pay("a", 1)
-		f.pay("b", 1)
+		f.Pay("a", 1)
+		f.Pay("b", 1)
 		var healed atomic.Bool
 		n.LoseErrands(func(r protocol.Request) bool {
 			commits := r.Kind == protocol.RequestResolve && r.Number != 0
 			return !healed.Load() && (commits || r.Kind == protocol.RequestInquire)
 		})
-		noErrors(f.t, group.Transact(f.ctx, n, f.add.On("a", 1), f.add.On("b", 1)))
+		noErrors(f.T, group.Transact(f.Ctx, n, f.Add.On("a", 1), f.Add.On("b", 1)))
 		locks := 0
 		for _, name := range []string{"a", "b"} {
-			status, err := n.GroupStatus(f.ctx, name)
-			if noErrors(f.t, err); status.Pending.Ledger.Lock == nil || status.Pending.Ledger.Lock.Hold {
+			status, err := n.GroupStatus(f.Ctx, name)
+			if noErrors(f.T, err); status.Pending.Ledger.Lock == nil || status.Pending.Ledger.Lock.Hold {
 				continue
 			}
 			locks++
 			id, _ := hex.DecodeString(status.Pending.Ledger.Lock.Transaction)
 			steps := typedef.Steps{{Group: name, Type: "till", Query: true, Role: typedef.Release, Hold: id}}
-			_, err = n.Command(f.ctx, name, typedef.StepsFormat.Append(nil, steps), func(o calloption.Options) calloption.Options { o.Transaction = true; return o })
-			noErrors(f.t, err)
+			_, err = n.Command(f.Ctx, name, typedef.StepsFormat.Append(nil, steps), func(o calloption.Options) calloption.Options { o.Transaction = true; return o })
+			noErrors(f.T, err)
 		}
 		if healed.Store(true); locks != 1 {
-			f.t.Fatalf("%d objects were locked", locks)
+			f.T.Fatalf("%d objects were locked", locks)
 		}
-		f.expect("a", 2)
-		f.expect("b", 2)
+		f.Expect("a", 2)
+		f.Expect("b", 2)
 	})
 }

@@ -33,7 +33,7 @@ func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
 			n.LoseErrands(func(r protocol.Request) bool {
 				return r.Kind == protocol.RequestResolve && !(c.resolves && mended.Load()) || r.Kind == protocol.RequestInquire && !(c.inquires && mended.Load())
 			})
-			noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("acme/1", 3)))        // the objects are new, so the first one coordinates
+			noErrors(t, transact(ctx, n, j.Add.On("a", 3), j.Add.On("acme/1", 3)))        // the objects are new, so the first one coordinates
 			backUp(t, n, view.BackupOptions{Selection: view.Selection{Prefix: "other/"}}) // it has no reason to warn
 			defer time.AfterFunc(300*time.Millisecond, func() { mended.Store(true) }).Stop()
 			file, _ := backUp(t, n, view.BackupOptions{Selection: acme})
@@ -47,7 +47,7 @@ func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
 			}
 			next := fleettest.Start(t, 1, j).Node(0)
 			restored(t, next, view.RestoreOptions{}, file)
-			if got, err := j.add.Call(ctx, next, "acme/1", 0); got != 3 || err != nil {
+			if got, err := j.Add.Call(ctx, next, "acme/1", 0); got != 3 || err != nil {
 				t.Errorf("the participant has %d coins, %v; want 3. The warnings are %+v", got, err, warnings)
 			}
 		})
@@ -68,7 +68,7 @@ func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
 					n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestResolve })
 				}
 				n := f.Node(0)
-				noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("b", 3)))
+				noErrors(t, transact(ctx, n, j.Add.On("a", 3), j.Add.On("b", 3)))
 				f.Stop(away)
 				made, err := n.Backup(ctx, io.Discard, view.BackupOptions{})
 				if !slices.ContainsFunc(made.Unconfirmed, func(why string) bool { return strings.Contains(why, `"a"`) }) {
@@ -87,7 +87,7 @@ func TestABackupNamesAParticipantThatLacksTheFailureForItsKey(t *testing.T) {
 		n := fleettest.Start(t, 1, j).Node(0)
 		n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestResolve && len(r.Body) > 0 })
 		awaitDirect(t, n, j, "a", "b") // the objects are new, so this decision has no outcome
-		err := group.TransactWithKey(ctx, n, "key", j.add.On("a", 3), refuse.On("b"))
+		err := group.TransactWithKey(ctx, n, "key", j.Add.On("a", 3), refuse.On("b"))
 		if _, failed := errors.AsType[*group.StepError](err); !failed {
 			t.Fatalf("the error is %v", err)
 		}

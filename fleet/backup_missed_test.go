@@ -70,13 +70,13 @@ func TestNoPaymentCrossesTheCutOnANodeThatMissesItsStart(t *testing.T) {
 			noErrors(t, late.Activate(ctx, "z"))
 			for _, name := range []string{"a", "b"} {
 				noErrors(t, late.AddConsensusGroup(ctx, name, 1, j, fleet.WithPlacement(group.Placement{Require: cfg.Labels})))
-				_, err := j.add.Call(ctx, late, name, 10)
+				_, err := j.Add.Call(ctx, late, name, 10)
 				noErrors(t, err)
 			}
 			var base bytes.Buffer
 			_, err = n.Backup(ctx, &base, view.BackupOptions{})
 			noErrors(t, err)
-			_, err = j.add.Call(ctx, late, "b", 0) // so b is read after the payment, and a counts as unchanged before it
+			_, err = j.Add.Call(ctx, late, "b", 0) // so b is read after the payment, and a counts as unchanged before it
 			noErrors(t, err)
 
 			network.loses.Store(new(func(from ident.NodeID, op rpc.Operation) bool {
@@ -84,8 +84,8 @@ func TestNoPaymentCrossesTheCutOnANodeThatMissesItsStart(t *testing.T) {
 			}))
 			file := hookedFile{before: sync.OnceFunc(func() {
 				if c.pays {
-					noErrors(t, transact(ctx, late, j.add.On("a", 3), j.add.On("b", -3)))
-					_, err := j.add.Call(ctx, late, "b", 0) // it waits for the lock
+					noErrors(t, transact(ctx, late, j.Add.On("a", 3), j.Add.On("b", -3)))
+					_, err := j.Add.Call(ctx, late, "b", 0) // it waits for the lock
 					noErrors(t, err)
 				}
 				if !c.staysAway {
@@ -102,7 +102,7 @@ func TestNoPaymentCrossesTheCutOnANodeThatMissesItsStart(t *testing.T) {
 			}
 			noErrors(t, err)
 			restored(t, next, view.RestoreOptions{}, file.Bytes(), base.Bytes())
-			if sum, err := j.total(ctx, next, []string{"a", "b"}); err != nil || sum.Coins != 20 {
+			if sum, err := j.Total(ctx, next, []string{"a", "b"}); err != nil || sum.Coins != 20 {
 				t.Errorf("the restored jars have %d coins, %v; want 20", sum.Coins, err)
 			}
 		})

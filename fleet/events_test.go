@@ -10,24 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-// eventsOf returns the events of one kind of all nodes.
-func eventsOf(t *testing.T, nodes []*fleet.Node, kind string) []view.Event {
-	t.Helper()
-	var out []view.Event
-	for _, n := range nodes {
-		events, err := n.Events(t.Context(), 0, false)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, e := range events {
-			if e.Kind == kind {
-				out = append(out, e)
-			}
-		}
-	}
-	return out
-}
-
 // While moves are paused no leadership is transferred to the preferred leader, and no event says so. When the pause ends,
 // both happen.
 func TestATransferThatIsHeldIsNotToldAsAStep(t *testing.T) {

@@ -16,44 +16,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-// Room is the state of a room. It ends when the last visitor leaves.
-type Room struct{ Visits map[string]int }
-
-type roomType struct {
-	*group.Definition[Room]
-	enter, leave *group.Operation[Room, string, int]
-	visit        *group.Operation[Room, string, int]
-}
-
-func newRoomType(o group.OnDemand) roomType {
-	d := group.Define("room", func() *Room { return &Room{Visits: map[string]int{}} }).OnDemand(o)
-	return roomType{
-		Definition: d,
-		enter: group.Command(d, "enter", func(r *Room, who string) (int, error) {
-			r.Visits[who]++
-			return r.Visits[who], nil
-		}),
-		leave: group.CommandWithMeta(d, "leave", func(m group.Meta, r *Room, who string) (int, error) {
-			if _, here := r.Visits[who]; !here {
-				return 0, errors.New("never entered")
-			}
-			delete(r.Visits, who)
-			if len(r.Visits) == 0 {
-				group.End(m)
-			}
-			return len(r.Visits), nil
-		}),
-		visit: group.Query(d, "visit", func(r *Room, who string) (int, error) { return r.Visits[who], nil }),
-	}
-}
-
-// withTime returns a context for calls that a busy machine may delay.
-func withTime(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
-
 // Nodes restart while rooms end and are entered again. No call fails, and each command is applied once, in one group.
 func TestRoomsEndWhileNodesRestart(t *testing.T) {
 	integration.Only(t)
@@ -73,15 +35,15 @@ func TestRoomsEndWhileNodesRestart(t *testing.T) {
 					return
 				default:
 				}
-				if got, err := room.enter.Call(ctx, caller, name, who); err != nil || got != 1 {
+				if got, err := room.Enter.Call(ctx, caller, name, who); err != nil || got != 1 {
 					t.Errorf("%s enters: %d, %v", who, got, err)
 					return
 				}
-				if got, err := room.visit.Call(ctx, caller, name, who); err != nil || got != 1 {
+				if got, err := room.Visit.Call(ctx, caller, name, who); err != nil || got != 1 {
 					t.Errorf("%s is in the room %d times, %v", who, got, err)
 					return
 				}
-				if _, err := room.leave.Call(ctx, caller, name, who); err != nil {
+				if _, err := room.Leave.Call(ctx, caller, name, who); err != nil {
 					t.Errorf("%s leaves: %v", who, err)
 					return
 				}
@@ -103,7 +65,7 @@ func TestAnEndedGroupAnswersAfterARestart(t *testing.T) {
 		room := newRoomType(group.OnDemand{})
 		f := fleettest.Start(t, 3, room)
 		ctx := withTime(t)
-		if _, err := room.enter.Call(ctx, f.Node(0), "room", "ana"); err != nil {
+		if _, err := room.Enter.Call(ctx, f.Node(0), "room", "ana"); err != nil {
 			t.Fatal(err)
 		}
 		id, err := f.Node(0).NewCommandID(ctx, "room")
@@ -111,19 +73,19 @@ func TestAnEndedGroupAnswersAfterARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 2 { // the second time, the group has ended
-			if got, err := room.leave.Call(ctx, f.Node(0), "room", "ana", group.WithCommandID(id)); err != nil || got != 0 {
+			if got, err := room.Leave.Call(ctx, f.Node(0), "room", "ana", group.WithCommandID(id)); err != nil || got != 0 {
 				t.Errorf("%d, %v", got, err)
 			}
 		}
 		f.Stop(0, 1, 2)
 		f.Start(0, 1, 2)
-		if got, err := room.enter.Call(ctx, f.Node(1), "room", "ana"); err != nil || got != 1 {
+		if got, err := room.Enter.Call(ctx, f.Node(1), "room", "ana"); err != nil || got != 1 {
 			t.Errorf("the next group: %d, %v", got, err)
 		}
-		if got, err := room.leave.Call(ctx, f.Node(2), "room", "ana", group.WithCommandID(id)); err != nil || got != 0 {
+		if got, err := room.Leave.Call(ctx, f.Node(2), "room", "ana", group.WithCommandID(id)); err != nil || got != 0 {
 			t.Errorf("after the restart: %d, %v", got, err)
 		}
-		if got, err := room.visit.Call(ctx, f.Node(0), "room", "ana"); err != nil || got != 1 {
+		if got, err := room.Visit.Call(ctx, f.Node(0), "room", "ana"); err != nil || got != 1 {
 			t.Errorf("the command ran in the next group too: %d, %v", got, err)
 		}
 	})
@@ -149,7 +111,7 @@ func TestTheTypeIsNotInTheConfiguration(t *testing.T) {
 	t.Parallel()
 	room := newRoomType(group.OnDemand{})
 	n := fleettest.Start(t, 1).Node(0)
-	_, err := room.enter.Call(withTime(t), n, "room", "ana")
+	_, err := room.Enter.Call(withTime(t), n, "room", "ana")
 	if !errors.Is(err, group.ErrUnknownType) || fleet.OutcomeOf(err) != fleet.Final {
 		t.Errorf("%v: %v", fleet.OutcomeOf(err), err)
 	}
@@ -175,7 +137,7 @@ func TestAWatchGoesOnInTheNextGroup(t *testing.T) {
 	for name, node := range map[string]*fleet.Node{"active": f.Node(1), "not activated": client} {
 		t.Run(name, func(t *testing.T) {
 			visits := 0
-			for here, err := range room.visit.Watch(ctx, node, name, "ana") {
+			for here, err := range room.Visit.Watch(ctx, node, name, "ana") {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -190,9 +152,9 @@ func TestAWatchGoesOnInTheNextGroup(t *testing.T) {
 					f.Stop(restarted)
 					f.Start(restarted)
 				}
-				change := room.enter
+				change := room.Enter
 				if here == 1 {
-					change = room.leave // this ends the group
+					change = room.Leave // this ends the group
 				}
 				if _, err := change.Call(ctx, f.Node(visits%3), name, "ana"); err != nil {
 					t.Fatal(err)
@@ -211,7 +173,7 @@ func TestWatchesWhileTheCatalogHasNoQuorum(t *testing.T) {
 		config := fleet.Config{Types: []group.Type{room}, CallTimeout: time.Second}
 		f := fleettest.StartWith(t, config, config, config)
 		ctx, answers := t.Context(), 0 // without a deadline
-		for here, err := range room.visit.Watch(ctx, f.Node(0), "room", "ana") {
+		for here, err := range room.Visit.Watch(ctx, f.Node(0), "room", "ana") {
 			if err != nil || here != answers {
 				t.Fatalf("ana is there %d times, %v", here, err)
 			}
@@ -219,13 +181,13 @@ func TestWatchesWhileTheCatalogHasNoQuorum(t *testing.T) {
 				return
 			}
 			f.Stop(1, 2)
-			for here, err := range room.visit.Watch(ctx, f.Node(0), "another", "ana") {
+			for here, err := range room.Visit.Watch(ctx, f.Node(0), "another", "ana") {
 				if !errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("a new watch: %d, %v", here, err)
 				}
 			}
 			f.Start(1, 2)
-			if _, err := room.enter.Call(withTime(t), f.Node(0), "room", "ana"); err != nil {
+			if _, err := room.Enter.Call(withTime(t), f.Node(0), "room", "ana"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -239,16 +201,16 @@ func TestHazard68_ACallWithoutTypeNeverCreatesAGroup(t *testing.T) {
 	room := newRoomType(group.OnDemand{Replicas: 1})
 	n := fleettest.StartWith(t, fleet.Config{Types: []group.Type{room}}).Node(0)
 	ctx := withTime(t)
-	if _, err := room.enter.Call(ctx, n.Existing(), "room", "ana"); !errors.Is(err, group.ErrNoGroup) {
+	if _, err := room.Enter.Call(ctx, n.Existing(), "room", "ana"); !errors.Is(err, group.ErrNoGroup) {
 		t.Errorf("a command: %v", err)
 	}
-	if here, err := room.visit.Call(ctx, n.Existing(), "room", "ana"); !errors.Is(err, group.ErrNoGroup) {
+	if here, err := room.Visit.Call(ctx, n.Existing(), "room", "ana"); !errors.Is(err, group.ErrNoGroup) {
 		t.Errorf("a query: %v, %v", here, err)
 	}
-	if _, err := room.enter.Call(ctx, n, "room", "ana"); err != nil {
+	if _, err := room.Enter.Call(ctx, n, "room", "ana"); err != nil {
 		t.Fatal(err)
 	}
-	if here, err := room.visit.Call(ctx, n.Existing(), "room", "ana"); err != nil || here != 1 {
+	if here, err := room.Visit.Call(ctx, n.Existing(), "room", "ana"); err != nil || here != 1 {
 		t.Errorf("a query of a group that exists: %v, %v", here, err)
 	}
 }
@@ -298,12 +260,12 @@ func TestAWatchedGroupStays(t *testing.T) {
 	n := fleettest.Start(t, 1, room).Node(0)
 	ctx := withTime(t)
 	enter := func(name string) {
-		if _, err := room.enter.Call(ctx, n, name, "ana"); err != nil {
+		if _, err := room.Enter.Call(ctx, n, name, "ana"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	enter("watched")
-	for here, err := range room.visit.Watch(ctx, n, "watched", "ana") {
+	for here, err := range room.Visit.Watch(ctx, n, "watched", "ana") {
 		if err == nil && here == 0 { // the group has ended before the watch reached it
 			enter("watched")
 			continue
@@ -319,7 +281,7 @@ func TestAWatchedGroupStays(t *testing.T) {
 				return err == nil && len(left) == 0
 			})
 		}
-		if here, err := room.visit.Call(ctx, n, "watched", "ana"); err != nil || here != 1 {
+		if here, err := room.Visit.Call(ctx, n, "watched", "ana"); err != nil || here != 1 {
 			t.Errorf("the watched group has ended: ana is there %d times, %v", here, err)
 		}
 		break

@@ -80,10 +80,10 @@ func TestATransactionEndsWhenCallersHaveTakenAllSessions(t *testing.T) {
 	if err := n.AddConsensusGroup(ctx, "b", 1, j); err != nil {
 		t.Fatal(err)
 	}
-	if err := transact(ctx, n, j.add.On("a", -1), j.add.On("b", 1)); err != nil {
+	if err := transact(ctx, n, j.Add.On("a", -1), j.Add.On("b", 1)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := j.add.Call(ctx, f.Node(1), "a", 1); !errors.Is(err, group.ErrTooManySessions) {
+	if _, err := j.Add.Call(ctx, f.Node(1), "a", 1); !errors.Is(err, group.ErrTooManySessions) {
 		t.Errorf("the node of the coordinator has a session: %v", err)
 	}
 }
@@ -94,7 +94,7 @@ func TestRemovingASenderDeliversItsMessagesOrIsRefused(t *testing.T) {
 		j, ctx := newJars(group.DefineObject[jar], "jar", 1), patiently(t)
 		manual := newJars(group.DefineObject[jar], "manual", 0)
 		n := fleettest.Start(t, 1, j, manual).Node(0)
-		_, err := j.write.Call(ctx, n, "a", "b")
+		_, err := j.Write.Call(ctx, n, "a", "b")
 		for err == nil {
 			if err = n.RemoveConsensusGroup(ctx, "a"); err == nil {
 				break
@@ -102,7 +102,7 @@ func TestRemovingASenderDeliversItsMessagesOrIsRefused(t *testing.T) {
 				err = nil
 			}
 		}
-		if got, failed := j.get.Call(ctx, n, "b"); got.Letters != 1 || err != nil || failed != nil {
+		if got, failed := j.Get.Call(ctx, n, "b"); got.Letters != 1 || err != nil || failed != nil {
 			t.Fatalf("the receiver has %+v, %v, %v", got, err, failed)
 		}
 
@@ -110,11 +110,11 @@ func TestRemovingASenderDeliversItsMessagesOrIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, ends := range []bool{false, true} {
-			if _, err := manual.write.Call(ctx, n, "c", "nobody"); err != nil {
+			if _, err := manual.Write.Call(ctx, n, "c", "nobody"); err != nil {
 				t.Fatal(err)
 			}
 			if ends {
-				if _, err := manual.close.Call(ctx, n, "c"); err != nil {
+				if _, err := manual.Close.Call(ctx, n, "c"); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -125,7 +125,7 @@ func TestRemovingASenderDeliversItsMessagesOrIsRefused(t *testing.T) {
 		if err := n.RemoveConsensusGroup(ctx, "c", fleet.ForceRemoval()); err != nil {
 			t.Error(err)
 		}
-		_, err = j.close.Call(ctx, n, "b")
+		_, err = j.Close.Call(ctx, n, "b")
 		for ; err == nil && !n.EndsByItself("b"); err = ctx.Err() {
 			time.Sleep(10 * time.Millisecond)
 		}
@@ -150,10 +150,10 @@ func removeCoordinator(t *testing.T, coordinator string) {
 		if coordinator == "a" {
 			lockInOrder(n)
 		}
-		go func() { outcome <- group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c")) }()
-		<-j.entered
+		go func() { outcome <- group.Transact(ctx, n, j.Add.On("a", 1), j.Add.On("b", 1), j.Hold.On("c")) }()
+		<-j.Entered
 		f.Stop(2)
-		close(j.leave)
+		close(j.Leave)
 		if err := <-outcome; errors.Is(err, group.ErrAborted) {
 			t.Skip("the machine is too busy:", err)
 		} else if err != nil {
@@ -163,7 +163,7 @@ func removeCoordinator(t *testing.T, coordinator string) {
 			t.Fatalf("while a participant is away: %v", err)
 		}
 		f.Start(2)
-		if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
+		if got, err := j.Get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
 			t.Errorf("the participant has %+v, %v", got, err)
 		}
 		if err := n.RemoveConsensusGroup(ctx, coordinator); err != nil {
@@ -181,17 +181,17 @@ func TestRemovingACoordinatorWithoutALeaderNeedsForceWhileOthersWait(t *testing.
 		calling, cancel := context.WithCancel(ctx)
 		defer cancel()
 		lockInOrder(n)
-		go group.Transact(calling, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c"))
-		<-j.entered
+		go group.Transact(calling, n, j.Add.On("a", 1), j.Add.On("b", 1), j.Hold.On("c"))
+		<-j.Entered
 		f.Stop(2)
-		close(j.leave)
+		close(j.Leave)
 		if err := n.RemoveConsensusGroup(ctx, "a"); !errors.Is(err, fleet.ErrRefused) {
 			t.Fatalf("without force: %v", err)
 		}
 		if err := n.RemoveConsensusGroup(ctx, "a", fleet.ForceRemoval()); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := j.get.Call(ctx, n, "b"); got.Coins != 0 || err != nil {
+		if got, err := j.Get.Call(ctx, n, "b"); got.Coins != 0 || err != nil {
 			t.Errorf("the participant has %+v, %v", got, err)
 		}
 	})
@@ -210,7 +210,7 @@ func TestAnArchiveLacksNoPartOfATransaction(t *testing.T) {
 	} else if err != nil || !errors.Is(refusal, fleet.ErrRefused) {
 		t.Fatalf("the transaction: %v; the removal: %v", err, refusal)
 	}
-	if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
+	if got, err := j.Get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
 		t.Errorf("the participant has %+v, %v", got, err)
 	}
 }
@@ -222,7 +222,7 @@ func TestAnInterruptedBackupKeepsNoGroupForLong(t *testing.T) {
 		j, ctx := newJars(group.DefineObject[jar], "jar", 3), patiently(t)
 		n := fleettest.Start(t, 3, j).Node(0)
 		n.HearOfBackup()
-		if err := group.Transact(ctx, n, j.add.On("a", 1), j.close.On("a")); err != nil {
+		if err := group.Transact(ctx, n, j.Add.On("a", 1), j.Close.On("a")); err != nil {
 			t.Fatal(err)
 		}
 		for lingered := false; ; time.Sleep(50 * time.Millisecond) {

@@ -3,8 +3,6 @@ package fleet
 import (
 	"context"
 
-	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
@@ -35,14 +33,4 @@ func (n *Node) StepOf(ctx context.Context, name string) (string, error) {
 // CarryOut commits targets as if the planner had decided them.
 func (n *Node) CarryOut(ctx context.Context, targets ...catalog.Target) error {
 	return n.reconciler.CarryOut(ctx, n.catalog.Load(), &planner.Decision{Targets: targets, Report: &planner.Report{}})
-}
-
-// Top returns what fleetctl top shows.
-func (n *Node) Top(ctx context.Context) (view.Top, error) {
-	return api.Ask(ctx, n.questions, api.Top, api.About{})
-}
-
-// ListGroupsAbout lists groups with the options that only the admin API has.
-func (n *Node) ListGroupsAbout(ctx context.Context, about api.About) ([]view.Group, error) {
-	return api.Ask(ctx, n.questions, api.ListGroups, about)
 }

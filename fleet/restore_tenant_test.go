@@ -22,71 +22,37 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-// tenant is a node with the jars acme/0 to acme/3, of 10 coins each, and one of somebody else.
-type tenant struct {
-	*jars
-	t   *testing.T
-	ctx context.Context
-	n   *fleet.Node
-}
-
-var acme = view.Selection{Prefix: "acme/"}
-
-func newTenant(t *testing.T) *tenant {
-	j, cfg := newJars(group.DefineObject, "jar", 1), testConfig(t, "n1")
-	cfg.Types = []group.Type{j}
-	a := &tenant{j, t, patiently(t), activate(t, "z", cfg)}
-	for _, name := range []string{"acme/0", "acme/1", "acme/2", "acme/3", "other"} {
-		a.adds(name, 10, 10, group.WithKey("first"))
-	}
-	return a
-}
-
-func (a *tenant) adds(name string, coins, want int, opts ...group.CallOption) {
-	a.t.Helper()
-	if got, err := a.add.Call(a.ctx, a.n, name, coins, opts...); got != want || err != nil {
-		a.t.Fatalf("%s has %d coins, %v; want %d", name, got, err, want)
-	}
-}
-
-func (a *tenant) remove(numbers ...int) {
-	a.t.Helper()
-	for _, i := range numbers {
-		noErrors(a.t, a.n.RemoveConsensusGroup(a.ctx, fmt.Sprint("acme/", i)))
-	}
-}
-
 func TestATenantIsRestoredIntoALivingFleet(t *testing.T) {
 	t.Parallel()
 	a := newTenant(t)
 	move := func() error {
-		return group.TransactWithKey(a.ctx, a.n, "move", a.add.On("acme/0", -3), a.add.On("acme/1", 3))
+		return group.TransactWithKey(a.Ctx, a.N, "move", a.Add.On("acme/0", -3), a.Add.On("acme/1", 3))
 	}
 	noErrors(t, move())
-	a.closeWithKey(a.ctx, t, a.n, "acme/ended", "last")
-	_, err := a.write.Call(a.ctx, a.n, "acme/2", "acme/3") // the message may be on its way
+	a.CloseWithKey(a.Ctx, t, a.N, "acme/ended", "last")
+	_, err := a.Write.Call(a.Ctx, a.N, "acme/2", "acme/3") // the message may be on its way
 	noErrors(t, err)
-	own, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
-	whole, _ := backUp(t, a.n, view.BackupOptions{})
-	a.adds("other", 1, 11)
+	own, _ := backUp(t, a.N, view.BackupOptions{Selection: acme})
+	whole, _ := backUp(t, a.N, view.BackupOptions{})
+	a.Adds("other", 1, 11)
 
 	for file, selected := range map[*[]byte]view.Selection{&own: {}, &whole: acme} {
-		a.remove(0, 1, 2)
-		a.closeWithKey(a.ctx, t, a.n, "acme/3", fmt.Sprint(selected)) // the restored group takes the place of one that lingers
-		done, err := clientOf(t, a.n).Restore(a.ctx, bytes.NewReader(*file), view.RestoreOptions{Selection: selected, DropLingering: true})
+		a.Remove(0, 1, 2)
+		a.CloseWithKey(a.Ctx, t, a.N, "acme/3", fmt.Sprint(selected)) // the restored group takes the place of one that lingers
+		done, err := clientOf(t, a.N).Restore(a.Ctx, bytes.NewReader(*file), view.RestoreOptions{Selection: selected, DropLingering: true})
 		if err != nil || done.Groups != 5 || done.Already != 0 {
 			t.Fatalf("%+v: %+v, %v", selected, done, err)
 		}
 		noErrors(t, move()) // the keys are back
-		a.adds("acme/2", 10, 10, group.WithKey("first"))
-		a.adds("acme/ended", 5, 5, group.WithKey("last"))
-		a.adds("acme/0", 0, 7)
-		a.adds("acme/1", 0, 13)
-		a.adds("other", 0, 11)
-		_, err = a.write.Call(a.ctx, a.n, "acme/2", "acme/3")
+		a.Adds("acme/2", 10, 10, group.WithKey("first"))
+		a.Adds("acme/ended", 5, 5, group.WithKey("last"))
+		a.Adds("acme/0", 0, 7)
+		a.Adds("acme/1", 0, 13)
+		a.Adds("other", 0, 11)
+		_, err = a.Write.Call(a.Ctx, a.N, "acme/2", "acme/3")
 		noErrors(t, err)
 		eventually(t, "each message has arrived once", func() bool {
-			got, err := a.get.Call(a.ctx, a.n, "acme/3")
+			got, err := a.Get.Call(a.Ctx, a.N, "acme/3")
 			return err == nil && got == jar{Coins: 10, Letters: 2}
 		})
 	}
@@ -95,28 +61,28 @@ func TestATenantIsRestoredIntoALivingFleet(t *testing.T) {
 func TestLingeringGroupsGoBackWithTheirTenant(t *testing.T) {
 	t.Parallel()
 	a := newTenant(t)
-	file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
+	file, _ := backUp(t, a.N, view.BackupOptions{Selection: acme})
 	drop := view.RestoreOptions{DropLingering: true}
-	a.closeWithKey(a.ctx, t, a.n, "acme/0", "later")
-	a.closeWithKey(a.ctx, t, a.n, "acme/new", "later")
-	if done := restored(t, a.n, view.RestoreOptions{KeepExisting: true}, file); done.Groups != 0 {
+	a.CloseWithKey(a.Ctx, t, a.N, "acme/0", "later")
+	a.CloseWithKey(a.Ctx, t, a.N, "acme/new", "later")
+	if done := restored(t, a.N, view.RestoreOptions{KeepExisting: true}, file); done.Groups != 0 {
 		t.Fatalf("keeping existing groups revives one: %+v", done)
 	}
-	if _, err := a.n.Restore(a.ctx, bytes.NewReader(file), drop); !errors.Is(err, fleet.ErrGroupExists) {
+	if _, err := a.N.Restore(a.Ctx, bytes.NewReader(file), drop); !errors.Is(err, fleet.ErrGroupExists) {
 		t.Fatalf("while the tenant is in use: %v", err)
 	}
-	a.remove(1, 2, 3)
-	awaitListed(a.ctx, t, a.n, 2, "other")
-	if done, err := a.n.Restore(a.ctx, bytes.NewReader(file), view.RestoreOptions{}); !errors.Is(err, fleet.ErrRefused) || done.Groups != 0 {
+	a.Remove(1, 2, 3)
+	awaitListed(a.Ctx, t, a.N, 2, "other")
+	if done, err := a.N.Restore(a.Ctx, bytes.NewReader(file), view.RestoreOptions{}); !errors.Is(err, fleet.ErrRefused) || done.Groups != 0 {
 		t.Fatalf("while groups linger: %+v, %v", done, err)
 	}
-	restored(t, a.n, drop, file)
+	restored(t, a.N, drop, file)
 	for name, want := range map[string]int{"acme/0": 15, "acme/new": 5} {
-		a.adds(name, 5, want, group.WithKey("later"))
-		a.adds(name, 0, want)
+		a.Adds(name, 5, want, group.WithKey("later"))
+		a.Adds(name, 0, want)
 	}
-	a.closeWithKey(a.ctx, t, a.n, "acme/1", "last")
-	if done := restored(t, a.n, view.RestoreOptions{}, file); done.Groups != 0 {
+	a.CloseWithKey(a.Ctx, t, a.N, "acme/1", "last")
+	if done := restored(t, a.N, view.RestoreOptions{}, file); done.Groups != 0 {
 		t.Errorf("a repetition revives a group: %+v", done)
 	}
 }
@@ -124,23 +90,23 @@ func TestLingeringGroupsGoBackWithTheirTenant(t *testing.T) {
 func TestAGroupThatHasEndedSinceItsRestoreCanBeRestoredAgain(t *testing.T) {
 	t.Parallel()
 	a := newTenant(t)
-	a.closeWithKey(a.ctx, t, a.n, "acme/1", "last")
-	file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
+	a.CloseWithKey(a.Ctx, t, a.N, "acme/1", "last")
+	file, _ := backUp(t, a.N, view.BackupOptions{Selection: acme})
 	restores := func(name string, groups, already int) {
 		t.Helper()
-		done := restored(t, a.n, view.RestoreOptions{Selection: view.Selection{Names: []string{name}}}, file)
+		done := restored(t, a.N, view.RestoreOptions{Selection: view.Selection{Names: []string{name}}}, file)
 		if done.Groups != groups || done.Already != already {
 			t.Fatalf("%s: got %+v, want %d restored and %d before", name, done, groups, already)
 		}
 	}
-	a.remove(0)
+	a.Remove(0)
 	restores("acme/0", 1, 0)
 	restores("acme/0", 0, 1)
-	a.closeWithKey(a.ctx, t, a.n, "acme/0", "later")
+	a.CloseWithKey(a.Ctx, t, a.N, "acme/0", "later")
 	restores("acme/0", 1, 0)
-	a.adds("acme/0", 0, 10)
+	a.Adds("acme/0", 0, 10)
 
-	restored(t, a.n, view.RestoreOptions{Selection: view.Selection{Names: []string{"acme/1"}}, DropLingering: true}, file)
+	restored(t, a.N, view.RestoreOptions{Selection: view.Selection{Names: []string{"acme/1"}}, DropLingering: true}, file)
 	restores("acme/1", 0, 1) // it had ended in the backup too
 }
 
@@ -152,16 +118,16 @@ func TestATenantGetsBackTheMessageOfAGroupThatHadEnded(t *testing.T) {
 	var delivers atomic.Bool
 	n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestDeliver && !delivers.Load() })
 	a := &tenant{j, t, ctx, n}
-	a.adds("acme/1", 1, 1)
-	_, err := j.write.Call(ctx, n, "acme/0", "acme/1")
+	a.Adds("acme/1", 1, 1)
+	_, err := j.Write.Call(ctx, n, "acme/0", "acme/1")
 	noErrors(t, err)
-	a.closeWithKey(ctx, t, n, "acme/0", "last")
+	a.CloseWithKey(ctx, t, n, "acme/0", "last")
 	awaitListed(ctx, t, n, 1, "acme/1")
 	file, _ := backUp(t, n, view.BackupOptions{Selection: acme})
 	delivers.Store(true)
 	arrives := func() {
 		t.Helper()
-		for s, err := range j.get.Watch(ctx, n, "acme/1") {
+		for s, err := range j.Get.Watch(ctx, n, "acme/1") {
 			if noErrors(t, err); s.Letters == 1 {
 				return
 			}
@@ -169,7 +135,7 @@ func TestATenantGetsBackTheMessageOfAGroupThatHadEnded(t *testing.T) {
 		t.Fatal("the message does not arrive once")
 	}
 	arrives()
-	a.remove(1)
+	a.Remove(1)
 	if _, err := n.Restore(ctx, bytes.NewReader(file), view.RestoreOptions{}); !errors.Is(err, fleet.ErrRefused) {
 		t.Fatalf("beside the sender that has delivered it: %v", err)
 	}
@@ -180,58 +146,58 @@ func TestATenantGetsBackTheMessageOfAGroupThatHadEnded(t *testing.T) {
 func TestARestoreOverwritesNoGroupOfATenant(t *testing.T) {
 	t.Parallel()
 	a := newTenant(t)
-	_, err := a.n.AddConsensusGroups(a.ctx, slices.Values([]string{"acme/4", "acme/5"}), 1, a.jars)
+	_, err := a.N.AddConsensusGroups(a.Ctx, slices.Values([]string{"acme/4", "acme/5"}), 1, a.Jars)
 	noErrors(t, err)
-	file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
-	a.remove(0, 1, 2, 3, 4)
-	a.adds("acme/2", 1, 1) // a caller is faster than the operator
-	a.adds("acme/5", 1, 1)
-	web := clientOf(t, a.n)
-	if _, err := web.Restore(a.ctx, bytes.NewReader(file), view.RestoreOptions{}); httpapi.KindOf(err) != httpapi.KindExists {
+	file, _ := backUp(t, a.N, view.BackupOptions{Selection: acme})
+	a.Remove(0, 1, 2, 3, 4)
+	a.Adds("acme/2", 1, 1) // a caller is faster than the operator
+	a.Adds("acme/5", 1, 1)
+	web := clientOf(t, a.N)
+	if _, err := web.Restore(a.Ctx, bytes.NewReader(file), view.RestoreOptions{}); httpapi.KindOf(err) != httpapi.KindExists {
 		t.Fatalf("with names that are taken: %v", err)
 	}
-	a.adds("acme/2", 0, 1)
-	done, err := web.Restore(a.ctx, bytes.NewReader(file), view.RestoreOptions{KeepExisting: true})
+	a.Adds("acme/2", 0, 1)
+	done, err := web.Restore(a.Ctx, bytes.NewReader(file), view.RestoreOptions{KeepExisting: true})
 	if err != nil || done.Groups+done.Already != 4 || !slices.Equal(done.Existing, []string{"acme/2", "acme/5"}) {
 		t.Fatalf("keeping them: %+v, %v", done, err)
 	}
 	for name, coins := range map[string]int{"acme/0": 10, "acme/2": 1, "acme/3": 10, "acme/5": 1} {
-		a.adds(name, 0, coins)
+		a.Adds(name, 0, coins)
 	}
-	a.remove(2, 5)
-	if done := restored(t, a.n, view.RestoreOptions{}, file); done.Groups+done.Already != 6 {
+	a.Remove(2, 5)
+	if done := restored(t, a.N, view.RestoreOptions{}, file); done.Groups+done.Already != 6 {
 		t.Errorf("after they were removed: %+v", done)
 	}
-	a.adds("acme/2", 0, 10)
+	a.Adds("acme/2", 0, 10)
 }
 
 func TestAnInterruptedRestoreHoldsOnlyItsTenant(t *testing.T) {
 	t.Parallel()
 	a := newTenant(t)
 	var file bytes.Buffer
-	a.closeWithKey(a.ctx, t, a.n, "acme/ended", "last")
-	_, err := a.n.AddConsensusGroups(a.ctx, slices.Values([]string{"acme/unused"}), 1, a.jars)
+	a.CloseWithKey(a.Ctx, t, a.N, "acme/ended", "last")
+	_, err := a.N.AddConsensusGroups(a.Ctx, slices.Values([]string{"acme/unused"}), 1, a.Jars)
 	noErrors(t, err)
-	_, err = a.n.Backup(a.ctx, &file, view.BackupOptions{Selection: acme})
+	_, err = a.N.Backup(a.Ctx, &file, view.BackupOptions{Selection: acme})
 	noErrors(t, err)
-	a.remove(0, 1, 2, 3)
+	a.Remove(0, 1, 2, 3)
 	broken := errors.New("the connection broke")
-	if _, err := a.n.Restore(a.ctx, io.MultiReader(bytes.NewReader(file.Bytes()[:file.Len()-1]), iotest.ErrReader(broken)), view.RestoreOptions{DropLingering: true}); err == nil {
+	if _, err := a.N.Restore(a.Ctx, io.MultiReader(bytes.NewReader(file.Bytes()[:file.Len()-1]), iotest.ErrReader(broken)), view.RestoreOptions{DropLingering: true}); err == nil {
 		t.Fatal("a restore without the end of the backup succeeds")
 	}
-	a.adds("somebody/new", 1, 1)
+	a.Adds("somebody/new", 1, 1)
 	for _, name := range []string{"acme/0", "acme/new", "acme/ended"} {
-		brief, cancel := context.WithTimeout(a.ctx, 100*time.Millisecond)
-		if got, err := a.add.Call(brief, a.n, name, 0); err == nil {
+		brief, cancel := context.WithTimeout(a.Ctx, 100*time.Millisecond)
+		if got, err := a.Add.Call(brief, a.N, name, 0); err == nil {
 			t.Errorf("%s answers %d before the restore is complete", name, got)
 		}
 		cancel()
 	}
-	restored(t, a.n, view.RestoreOptions{}, file.Bytes())
+	restored(t, a.N, view.RestoreOptions{}, file.Bytes())
 	for i := range 4 {
-		a.adds(fmt.Sprint("acme/", i), 0, 10)
+		a.Adds(fmt.Sprint("acme/", i), 0, 10)
 	}
-	a.adds("acme/new", 1, 1)
+	a.Adds("acme/new", 1, 1)
 }
 
 func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
@@ -242,16 +208,16 @@ func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
 			t.Parallel()
 			a := newTenant(t)
 			if coordinator != "other" {
-				lockInOrder(a.n)
+				lockInOrder(a.N)
 			}
-			leave := sync.OnceFunc(func() { close(a.leave) })
+			leave := sync.OnceFunc(func() { close(a.Leave) })
 			defer leave()
 			outcome := make(chan error, 1)
 			go func() {
-				outcome <- group.Transact(a.ctx, a.n, a.add.On(coordinator, 0), a.add.On("acme/1", -3), a.add.On("acme/2", 3), a.add.On("other", 1), a.hold.On("other"))
+				outcome <- group.Transact(a.Ctx, a.N, a.Add.On(coordinator, 0), a.Add.On("acme/1", -3), a.Add.On("acme/2", 3), a.Add.On("other", 1), a.Hold.On("other"))
 			}()
-			<-a.entered
-			file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
+			<-a.Entered
+			file, _ := backUp(t, a.N, view.BackupOptions{Selection: acme})
 			leave()
 			if err := <-outcome; errors.Is(err, group.ErrAborted) {
 				t.Skip("the machine is too busy:", err)
@@ -259,19 +225,19 @@ func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
 				noErrors(t, err)
 			}
 			eventually(t, "the coordinator has finished", func() bool {
-				s, err := a.n.GroupStatus(a.ctx, coordinator)
+				s, err := a.N.GroupStatus(a.Ctx, coordinator)
 				return errors.Is(err, fleet.ErrNoGroup) || err == nil && s.Pending != nil && s.Pending.Ledger != nil && s.Pending.Ledger.Decisions == 0
 			})
-			a.remove(0, 1, 2, 3)
-			restored(t, a.n, view.RestoreOptions{}, file)
-			a.adds("acme/1", 0, 10) // it lacks the transaction, like all else after the backup
-			a.adds("acme/2", 0, 10)
-			a.adds("other", 0, 11) // once
+			a.Remove(0, 1, 2, 3)
+			restored(t, a.N, view.RestoreOptions{}, file)
+			a.Adds("acme/1", 0, 10) // it lacks the transaction, like all else after the backup
+			a.Adds("acme/2", 0, 10)
+			a.Adds("other", 0, 11) // once
 
-			a.n = fleettest.Start(t, 1, a.jars).Node(0) // the same holds in a fleet without groups
-			restored(t, a.n, view.RestoreOptions{}, file)
-			a.adds("acme/1", 0, 10)
-			a.adds("other", 0, 0)
+			a.N = fleettest.Start(t, 1, a.Jars).Node(0) // the same holds in a fleet without groups
+			restored(t, a.N, view.RestoreOptions{}, file)
+			a.Adds("acme/1", 0, 10)
+			a.Adds("other", 0, 0)
 		})
 	}
 }

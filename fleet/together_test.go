@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -19,85 +18,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-type jar struct{ Coins, Letters, Sent int }
-
-// jars is a type whose groups work together.
-type jars struct {
-	*group.Definition[jar]
-	add     *group.Operation[jar, int, int]
-	write   *group.Operation[jar, string, int]
-	close   *group.Operation0[jar, int]
-	get     *group.Operation0[jar, jar]
-	entered chan struct{} // a step of hold runs, and waits for leave
-	leave   chan struct{}
-	hold    *group.Operation0[jar, int]
-}
-
-func newJars(define func(string, func() *jar) *group.Definition[jar], name string, replicas int) *jars {
-	j := &jars{Definition: define(name, func() *jar { return new(jar) }), entered: make(chan struct{}, 100), leave: make(chan struct{})}
-	if replicas > 0 {
-		j.OnDemand(group.OnDemand{Replicas: replicas})
-	}
-	j.add = group.Command(j.Definition, "add", func(s *jar, n int) (int, error) { s.Coins += n; return s.Coins, nil })
-	read := group.Command0(j.Definition, "read", func(s *jar) (int, error) { s.Letters++; return 0, nil })
-	j.write = group.CommandWithMeta(j.Definition, "write", func(m group.Meta, s *jar, to string) (int, error) {
-		s.Sent++
-		return s.Sent, read.Send(m, to)
-	})
-	j.close = group.Command0WithMeta(j.Definition, "close", func(m group.Meta, s *jar) (int, error) { group.End(m); return s.Coins, nil })
-	j.get = group.Query0(j.Definition, "get", func(s *jar) (jar, error) { return *s, nil })
-	j.hold = group.Command0(j.Definition, "hold", func(*jar) (int, error) {
-		j.entered <- struct{}{}
-		<-j.leave
-		return 0, nil
-	})
-	return j
-}
-
-// patiently returns a context for calls that must succeed, also on a busy machine.
-func patiently(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// transact repeats a transaction with its key until it has an outcome.
-func transact(ctx context.Context, c group.Caller, steps ...group.Step) error {
-	for key := fmt.Sprint(rand.Uint64()); ; {
-		if err := group.TransactWithKey(ctx, c, key, steps...); group.OutcomeOf(err) == group.Final || ctx.Err() != nil {
-			return err
-		}
-	}
-}
-
-// total reads jars in one transaction.
-func (j *jars) total(ctx context.Context, c group.Caller, names []string) (sum jar, err error) {
-	var steps []group.Step
-	for _, name := range names {
-		steps = append(steps, j.get.On(name))
-	}
-	err = transact(ctx, c, steps...)
-	for _, s := range steps {
-		one := s.(*group.StepOf[jar]).Result()
-		sum = jar{sum.Coins + one.Coins, sum.Letters + one.Letters, sum.Sent + one.Sent}
-	}
-	return sum, err
-}
-
-// awaitLetters fails the test unless all letters arrive, and no more. No sum on the way may have coins.
-func (j *jars) awaitLetters(ctx context.Context, t *testing.T, c group.Caller, names []string) jar {
-	t.Helper()
-	for {
-		sum, err := j.total(ctx, c, names)
-		if err != nil || sum.Coins != 0 || sum.Letters > sum.Sent {
-			t.Fatalf("the jars have %+v, %v", sum, err)
-		}
-		if sum.Letters == sum.Sent {
-			return sum
-		}
-	}
-}
-
 func TestTransactionsAndMessagesGoOnThroughRestartsAndBackups(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
@@ -111,7 +31,7 @@ func TestTransactionsAndMessagesGoOnThroughRestartsAndBackups(t *testing.T) {
 		for range 4 {
 			clients.Go(func() {
 				for pick := func() string { return names[rand.IntN(len(names))] }; ; {
-					if err := transact(ctx, n, j.add.On(pick(), -3), j.add.On(pick(), 3), j.write.On(pick(), pick())); err != nil {
+					if err := transact(ctx, n, j.Add.On(pick(), -3), j.Add.On(pick(), 3), j.Write.On(pick(), pick())); err != nil {
 						t.Error(err)
 						return
 					}
@@ -141,18 +61,18 @@ func TestTransactionsAndMessagesGoOnThroughRestartsAndBackups(t *testing.T) {
 			file, _ := backUp(t, n, view.BackupOptions{})
 			backups = append(backups, file)
 			f.Stop(1 + round)
-			if sum, err := j.total(ctx, n, names); err != nil || sum.Coins != 0 {
+			if sum, err := j.Total(ctx, n, names); err != nil || sum.Coins != 0 {
 				t.Fatalf("the jars have %+v, %v", sum, err)
 			}
 			f.Start(1 + round)
 		}
 		finish()
-		if sum := j.awaitLetters(ctx, t, n, names); sum.Sent != sent {
+		if sum := j.AwaitLetters(ctx, t, n, names); sum.Sent != sent {
 			t.Errorf("%d transactions have sent %d letters", sent, sum.Sent)
 		}
 		next := fleettest.Start(t, 3, j).Node(0)
 		restored(t, next, view.RestoreOptions{}, backups[1])
-		if sum := j.awaitLetters(ctx, t, next, names); sum.Sent < 10 {
+		if sum := j.AwaitLetters(ctx, t, next, names); sum.Sent < 10 {
 			t.Errorf("the backup has %+v", sum)
 		}
 	})
@@ -165,23 +85,23 @@ func TestAKeyHoldsOnAnyNodeAndAfterTheEndOfItsGroup(t *testing.T) {
 	for _, j := range []*jars{objects, machines} {
 		name := j.TypeName()
 		for _, n := range f.Nodes() {
-			if got, err := j.add.Call(ctx, n, name, 5, group.WithKey("add")); got != 5 || err != nil {
+			if got, err := j.Add.Call(ctx, n, name, 5, group.WithKey("add")); got != 5 || err != nil {
 				t.Fatalf("%s: %d, %v", name, got, err)
 			}
-			if _, err := j.add.Call(ctx, n, name, 6, group.WithKey("add")); !errors.Is(err, group.ErrKeyReused) {
+			if _, err := j.Add.Call(ctx, n, name, 6, group.WithKey("add")); !errors.Is(err, group.ErrKeyReused) {
 				t.Errorf("%s: %v", name, err)
 			}
-			if _, err := j.write.Call(ctx, n, name, name+" reader", group.WithKey("write")); err != nil {
+			if _, err := j.Write.Call(ctx, n, name, name+" reader", group.WithKey("write")); err != nil {
 				t.Fatal(err)
 			}
-			if got, err := j.close.Call(ctx, n, name, group.WithKey("close")); got != 5 || err != nil {
+			if got, err := j.Close.Call(ctx, n, name, group.WithKey("close")); got != 5 || err != nil {
 				t.Fatalf("%s: %d, %v", name, got, err)
 			}
 		}
-		if got, err := j.add.Call(ctx, f.Node(0), name, 1); got != 1 || err != nil {
+		if got, err := j.Add.Call(ctx, f.Node(0), name, 1); got != 1 || err != nil {
 			t.Errorf("the next %s: %d, %v", name, got, err)
 		}
-		for got, err := range j.get.Watch(ctx, f.Node(1), name+" reader") {
+		for got, err := range j.Get.Watch(ctx, f.Node(1), name+" reader") {
 			if err != nil || got.Letters > 1 {
 				t.Fatalf("%+v, %v", got, err)
 			}
@@ -201,7 +121,7 @@ func lockInOrder(n *fleet.Node) {
 // startHeld begins a transaction that adds a coin to a and b, and returns while c prepares. outcome gets its error.
 func startHeld(ctx context.Context, t *testing.T) (j *jars, n *fleet.Node, leave func(), outcome chan error) {
 	j = newJars(group.DefineObject[jar], "jar", 0)
-	n, outcome, leave = fleettest.Start(t, 1, j).Node(0), make(chan error, 1), sync.OnceFunc(func() { close(j.leave) })
+	n, outcome, leave = fleettest.Start(t, 1, j).Node(0), make(chan error, 1), sync.OnceFunc(func() { close(j.Leave) })
 	t.Cleanup(leave)
 	lockInOrder(n)
 	for _, name := range []string{"a", "b", "c"} {
@@ -209,8 +129,8 @@ func startHeld(ctx context.Context, t *testing.T) (j *jars, n *fleet.Node, leave
 			t.Fatal(err)
 		}
 	}
-	go func() { outcome <- group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c")) }()
-	<-j.entered
+	go func() { outcome <- group.Transact(ctx, n, j.Add.On("a", 1), j.Add.On("b", 1), j.Hold.On("c")) }()
+	<-j.Entered
 	return j, n, leave, outcome
 }
 
@@ -221,10 +141,10 @@ func TestHazard231_QueriesWaitForTheDecision(t *testing.T) {
 	j, n, leave, outcome := startHeld(ctx, t)
 	brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
-	if got, err := j.get.Call(brief, n, "b"); !errors.Is(err, context.DeadlineExceeded) {
+	if got, err := j.Get.Call(brief, n, "b"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a query of a locked participant: %+v, %v", got, err)
 	}
-	if got, err := j.get.Call(ctx, n, "b", group.Local()); got.Coins != 0 || err != nil {
+	if got, err := j.Get.Call(ctx, n, "b", group.Local()); got.Coins != 0 || err != nil {
 		t.Errorf("a local query: %+v, %v", got, err)
 	}
 	leave()
@@ -234,7 +154,7 @@ func TestHazard231_QueriesWaitForTheDecision(t *testing.T) {
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := j.get.Call(ctx, n, "b"); got.Coins != want || err != nil {
+	if got, err := j.Get.Call(ctx, n, "b"); got.Coins != want || err != nil {
 		t.Errorf("after the transaction: %+v, %v", got, err)
 	}
 }
@@ -250,7 +170,7 @@ func TestRemovingTheCoordinatorAbortsItsTransaction(t *testing.T) {
 	if err := <-outcome; err == nil {
 		t.Error("the transaction has succeeded")
 	}
-	if got, err := j.add.Call(ctx, n, "b", 10); got != 10 || err != nil {
+	if got, err := j.Add.Call(ctx, n, "b", 10); got != 10 || err != nil {
 		t.Errorf("the participant: %d, %v", got, err)
 	}
 }
@@ -269,7 +189,7 @@ func TestRemovingAPreparedParticipantLeavesTheOthersTheirDecision(t *testing.T) 
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := j.add.Call(ctx, n, "a", 10); got != want || err != nil {
+	if got, err := j.Add.Call(ctx, n, "a", 10); got != want || err != nil {
 		t.Errorf("the coordinator: %d, %v", got, err)
 	}
 }
@@ -280,7 +200,7 @@ func TestAMessageThatCannotBeDeliveredIsShownAndCanBeCanceled(t *testing.T) {
 	n := fleettest.Start(t, 1, j).Node(0)
 	err := n.AddConsensusGroup(ctx, "a", 1, j)
 	for _, to := range []string{"later", "later", "a"} {
-		_, failed := j.write.Call(ctx, n, "a", to)
+		_, failed := j.Write.Call(ctx, n, "a", to)
 		err = errors.Join(err, failed)
 	}
 	var list view.Messages
@@ -295,7 +215,7 @@ func TestAMessageThatCannotBeDeliveredIsShownAndCanBeCanceled(t *testing.T) {
 		t.Errorf("%+v", first)
 	}
 	awaitLetter := func(name string) {
-		for got, err := range j.get.Watch(ctx, n, name) {
+		for got, err := range j.Get.Watch(ctx, n, name) {
 			if err != nil {
 				t.Fatal(err)
 			} else if got.Letters > 0 {

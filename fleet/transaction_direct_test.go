@@ -19,7 +19,7 @@ import (
 // awaitDirect waits for the cluster version, and creates two jars. Then their transactions are direct.
 func awaitDirect(t *testing.T, n *fleet.Node, j *jars, first, last string) {
 	eventually(t, "transactions are direct", n.TransactsDirectly)
-	noErrors(t, transact(patiently(t), n, j.add.On(first, 0), j.add.On(last, 0)))
+	noErrors(t, transact(patiently(t), n, j.Add.On(first, 0), j.Add.On(last, 0)))
 }
 
 // onFirstPrepare lets a function make the next direct prepare of a node. The channel is closed when that node has resolved the prepare.
@@ -40,22 +40,10 @@ func onFirstPrepare(n *fleet.Node, f func(post func())) <-chan struct{} {
 	return resolved
 }
 
-// paceHolds lets the next runs of the command hold take these times. Later ones return at once, and stay in j.entered.
-func (j *jars) paceHolds(times ...time.Duration) {
-	go func() {
-		defer close(j.leave)
-		for _, d := range times {
-			<-j.entered
-			time.Sleep(d)
-			j.leave <- struct{}{}
-		}
-	}()
-}
-
 func (d distantJars) wantCoins(want ...int) {
 	d.t.Helper()
 	for i, coins := range want {
-		if got, err := d.get.Call(patiently(d.t), d.nodes[0], jarName(i)); got.Coins != coins || err != nil {
+		if got, err := d.Get.Call(patiently(d.t), d.nodes[0], jarName(i)); got.Coins != coins || err != nil {
 			d.t.Errorf("jar %d has %d coins, %v; want %d", i, got.Coins, err, coins)
 		}
 	}
@@ -100,7 +88,7 @@ func TestHazard300_ACoordinatorThatHangsAbortsAndFreesItsParticipant(t *testing.
 	t.Parallel()
 	j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
 	n := fleettest.Start(t, 1, j).Node(0)
-	leave := sync.OnceFunc(func() { close(j.leave) })
+	leave := sync.OnceFunc(func() { close(j.Leave) })
 	defer leave()
 	var losesAbort atomic.Bool // the coordinator answers no inquiry, so it must repeat the abort
 	n.LoseErrands(func(r protocol.Request) bool {
@@ -108,15 +96,15 @@ func TestHazard300_ACoordinatorThatHangsAbortsAndFreesItsParticipant(t *testing.
 	})
 	awaitDirect(t, n, j, "a", "b")
 	losesAbort.Store(true)
-	err := group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("b"))
+	err := group.Transact(ctx, n, j.Add.On("a", 1), j.Add.On("b", 1), j.Hold.On("b"))
 	if !errors.Is(err, group.ErrAborted) || group.OutcomeOf(err) != group.NotProposed {
 		t.Errorf("the error is %v", err)
 	}
-	if got, err := j.get.Call(ctx, n, "a"); got.Coins != 0 || err != nil {
+	if got, err := j.Get.Call(ctx, n, "a"); got.Coins != 0 || err != nil {
 		t.Errorf("the participant has %d coins, %v", got.Coins, err)
 	}
 	leave()
-	if sum, err := j.total(ctx, n, []string{"a", "b"}); sum.Coins != 0 || err != nil {
+	if sum, err := j.Total(ctx, n, []string{"a", "b"}); sum.Coins != 0 || err != nil {
 		t.Errorf("%d coins, %v", sum.Coins, err)
 	}
 }
@@ -132,10 +120,10 @@ func TestHazard311_SlowStepsRunOnce(t *testing.T) {
 		all.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				withSlowJars(t, func(d distantJars) {
-					d.paceHolds(times...)
+					d.PaceHolds(times...)
 					test(d)
 					d.wantCoins(1, 1)
-					if again := len(d.entered); again > 0 {
+					if again := len(d.Entered); again > 0 {
 						t.Errorf("%d steps ran again", again)
 					}
 				})
@@ -146,25 +134,25 @@ func TestHazard311_SlowStepsRunOnce(t *testing.T) {
 		"first": {7500 * time.Millisecond, 0}, "last": {0, 5 * time.Second}, "both": {3 * time.Second, 4500 * time.Millisecond},
 	} {
 		run(name, times, func(d distantJars) {
-			noErrors(d.t, group.Transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.hold.On(a), d.add.On(b, 1), d.hold.On(b)))
+			noErrors(d.t, group.Transact(patiently(d.t), d.nodes[0], d.Add.On(a, 1), d.Hold.On(a), d.Add.On(b, 1), d.Hold.On(b)))
 		})
 	}
 	run("the first coordinates, and is slow", []time.Duration{0, 7500 * time.Millisecond}, func(d distantJars) {
-		r := d.directRequest(d.hold.On(a), d.add.On(b, 0))
+		r := d.directRequest(d.Hold.On(a), d.Add.On(b, 0))
 		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != protocol.StatusDone || err != nil {
 			d.t.Errorf("%+v, %v", got, err)
 		}
-		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.add.On(b, 1)))
+		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.Add.On(a, 1), d.Add.On(b, 1)))
 	})
 	run("a copy comes just after the result", []time.Duration{0, 1500 * time.Millisecond}, func(d distantJars) {
-		r := d.directRequest(d.hold.On(a), d.add.On(b, 0))
+		r := d.directRequest(d.Hold.On(a), d.Add.On(b, 0))
 		if got, err := d.nodes[0].SendDirect(patiently(d.t), b, r, 2); got.Status != protocol.StatusDone || err != nil {
 			d.t.Errorf("%+v, %v", got, err)
 		}
-		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.add.On(b, 1)))
+		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.Add.On(a, 1), d.Add.On(b, 1)))
 	})
 	run("the first coordinates, and the last is too slow", []time.Duration{0, 8 * time.Second}, func(d distantJars) {
-		r := d.directRequest(d.add.On(a, 1), d.add.On(b, 1), d.hold.On(b))
+		r := d.directRequest(d.Add.On(a, 1), d.Add.On(b, 1), d.Hold.On(b))
 		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != protocol.StatusAborted || err != nil {
 			d.t.Errorf("%+v, %v", got, err)
 		}
@@ -184,7 +172,7 @@ func TestACoordinatorWithoutAQuorumProposesNoDecision(t *testing.T) {
 				noErrors(t, n.AddConsensusGroup(ctx, "b", 3, j))
 				awaitDirect(t, n, j, "a", "b")
 				noErrors(t, n.TransferLeader(ctx, "b", n.Name()))
-				_, err := j.total(ctx, n, []string{"a", "b"})
+				_, err := j.Total(ctx, n, []string{"a", "b"})
 				noErrors(t, err)
 				if duringPrepare {
 					onFirstPrepare(n, func(post func()) { post(); time.Sleep(2500 * time.Millisecond); f.Stop(1); f.Stop(2) })
@@ -193,10 +181,10 @@ func TestACoordinatorWithoutAQuorumProposesNoDecision(t *testing.T) {
 					f.Stop(1)
 					f.Stop(2)
 				}
-				if err := group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1)); !errors.Is(err, group.ErrAborted) {
+				if err := group.Transact(ctx, n, j.Add.On("a", 1), j.Add.On("b", 1)); !errors.Is(err, group.ErrAborted) {
 					t.Errorf("the error is %v", err)
 				}
-				if coins, err := j.add.Call(ctx, n, "a", 0); coins != 0 || err != nil {
+				if coins, err := j.Add.Call(ctx, n, "a", 0); coins != 0 || err != nil {
 					t.Errorf("the participant has %d coins, %v", coins, err)
 				}
 			})
@@ -211,13 +199,13 @@ func TestTheFirstObjectAnswersWhileTheLastIsDown(t *testing.T) {
 		f := startApart(t, j, 3, map[string]int{"a": 0, "b": 2})
 		n := f.Node(0)
 		awaitDirect(t, n, j, "a", "b")
-		transfer := func(key string) error { return group.TransactWithKey(ctx, n, key, j.add.On("a", 1), j.add.On("b", -1)) }
+		transfer := func(key string) error { return group.TransactWithKey(ctx, n, key, j.Add.On("a", 1), j.Add.On("b", -1)) }
 		noErrors(t, transfer("known"))
-		_, err := j.get.Call(ctx, n, "a") // it waits for the decision
+		_, err := j.Get.Call(ctx, n, "a") // it waits for the decision
 		noErrors(t, err)
 		f.Stop(2)
 		eventually(t, "no request is sent on the broken connection", func() bool {
-			_, err := j.add.Call(briefly(t), n, "b", 0)
+			_, err := j.Add.Call(briefly(t), n, "b", 0)
 			return group.OutcomeOf(err) == group.NotProposed
 		})
 		noErrors(t, transfer("known"))
@@ -234,7 +222,7 @@ func TestHazard301_AParkedTransactionEndsWithItsTerm(t *testing.T) {
 		calling, giveUp := context.WithCancel(ctx)
 		resume := make(chan struct{})
 		resolved := onFirstPrepare(d.nodes[1], func(post func()) { post(); giveUp(); <-resume })
-		_ = group.Transact(calling, d.nodes[0], d.add.On(jarName(0), 1), d.add.On(jarName(1), 1))
+		_ = group.Transact(calling, d.nodes[0], d.Add.On(jarName(0), 1), d.Add.On(jarName(1), 1))
 		noErrors(d.t, d.nodes[0].TransferLeader(ctx, jarName(1), d.nodes[2].Name()))
 		d.wantCoins(4, 4) // it waits for the participant's inquiry
 		noErrors(d.t, d.nodes[0].TransferLeader(ctx, jarName(1), d.nodes[1].Name()))
@@ -247,7 +235,7 @@ func TestHazard301_AParkedTransactionEndsWithItsTerm(t *testing.T) {
 // Hazard 302: the caller's node repeats a transaction, and the participant commits the locks of both copies.
 func TestHazard302_ARepeatedTransactionCommitsOneLock(t *testing.T) {
 	withDirectJars(t, 2, func(d distantJars) {
-		r := d.directRequest(d.add.On(jarName(0), 1), d.add.On(jarName(1), 1))
+		r := d.directRequest(d.Add.On(jarName(0), 1), d.Add.On(jarName(1), 1))
 		if a, err := d.nodes[0].SendDirect(patiently(d.t), jarName(1), r, 2); a.Status != protocol.StatusDone || err != nil {
 			d.t.Errorf("%+v, %v", a, err)
 		}
@@ -298,17 +286,17 @@ func TestHazard303_TheFirstGroupKeepsTheKeyOfADirectTransaction(t *testing.T) {
 				awaitDirect(t, n, j, "a", "b")
 				for round := range 2 { // in the second round, all steps would succeed
 					for _, pair := range [][2]string{{"a", "b"}, {"b", "a"}} {
-						err := group.TransactWithKey(ctx, n, "from "+pair[1], j.add.On(pair[0], 1), take.On(pair[1]))
+						err := group.TransactWithKey(ctx, n, "from "+pair[1], j.Add.On(pair[0], 1), take.On(pair[1]))
 						if failed, ok := errors.AsType[*group.StepError](err); !ok || failed.Step != 1 || !errors.Is(err, errEmpty) {
 							t.Errorf("round %d, from %s: %v", round, pair[1], err)
 						}
 					}
-					last, first := j.add.On("b", 5), j.add.On("a", 3)
+					last, first := j.Add.On("b", 5), j.Add.On("a", 3)
 					if err := group.TransactWithKey(ctx, n, "fill", last, first); err != nil || first.Result() != 3 || last.Result() != 5 {
 						t.Errorf("round %d: %d and %d coins, %v", round, first.Result(), last.Result(), err)
 					}
 				}
-				if err := group.TransactWithKey(ctx, n, "fill", j.add.On("a", 1)); !errors.Is(err, group.ErrKeyReused) {
+				if err := group.TransactWithKey(ctx, n, "fill", j.Add.On("a", 1)); !errors.Is(err, group.ErrKeyReused) {
 					t.Errorf("the key for other steps: %v", err)
 				}
 			})

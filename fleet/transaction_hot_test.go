@@ -76,7 +76,7 @@ func TestHazard304_TransactionsThatCrossReachNoTimeout(t *testing.T) {
 		for size, callers := range map[int]int{2: 4, 3: 3} { // more would reach the timeout by waiting in line
 			var steps []group.Step
 			for i := range size {
-				steps = append(steps, d.add.On(jarName(i), 1))
+				steps = append(steps, d.Add.On(jarName(i), 1))
 			}
 			r := d.directRequest(steps...)
 			each := load(callers, 8, func(c int) {
@@ -111,11 +111,11 @@ func TestAQueryWaitsForAllTransactionsOfASeries(t *testing.T) {
 			post()
 		})
 		load(6, 1, func(int) {
-			step := d.add.On(jarName(0), 1)
-			if err := group.Transact(d.t.Context(), d.nodes[1], step, d.add.On(jarName(1), 1)); err != nil {
+			step := d.Add.On(jarName(0), 1)
+			if err := group.Transact(d.t.Context(), d.nodes[1], step, d.Add.On(jarName(1), 1)); err != nil {
 				d.t.Error(err)
 			}
-			if got, err := d.get.Call(d.t.Context(), d.nodes[0], jarName(0)); got.Coins < step.Result() || err != nil {
+			if got, err := d.Get.Call(d.t.Context(), d.nodes[0], jarName(0)); got.Coins < step.Result() || err != nil {
 				d.t.Errorf("after a transaction has left %d coins, a query finds %d, %v", step.Result(), got.Coins, err)
 			}
 		})

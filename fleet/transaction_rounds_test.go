@@ -75,7 +75,7 @@ func withDistantJars(t *testing.T, rules uint8, count int, test func(distantJars
 func (d distantJars) transact(node int, jars ...int) float64 {
 	var steps []group.Step
 	for _, i := range jars {
-		steps = append(steps, d.add.On(jarName(i), 1))
+		steps = append(steps, d.Add.On(jarName(i), 1))
 	}
 	began := time.Now()
 	if err := group.Transact(d.t.Context(), d.nodes[node], steps...); err != nil {
@@ -155,12 +155,12 @@ func TestAParticipantThatIsDownKeepsNoLaterGroupLocked(t *testing.T) {
 		j, ctx := newJars(group.DefineObject, "jar", 0), patiently(t)
 		f := startApart(t, j, 3, map[string]int{"a": 0, "b": 2, "c": 1})
 		n, outcome := f.Node(0), make(chan error, 1)
-		noErrors(t, transact(ctx, n, j.get.On("a"), j.get.On("b"), j.get.On("c")))
+		noErrors(t, transact(ctx, n, j.Get.On("a"), j.Get.On("b"), j.Get.On("c")))
 		f.Stop(2)
 		began := time.Now()
-		go func() { outcome <- group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.add.On("c", 1)) }()
+		go func() { outcome <- group.Transact(ctx, n, j.Add.On("a", 1), j.Add.On("b", 1), j.Add.On("c", 1)) }()
 		time.Sleep(100 * time.Millisecond)
-		if got, err := j.add.Call(ctx, n, "c", 10); got != 10 || err != nil || time.Since(began) >= time.Second {
+		if got, err := j.Add.Call(ctx, n, "c", 10); got != 10 || err != nil || time.Since(began) >= time.Second {
 			t.Errorf("after %s: %d, %v", time.Since(began), got, err)
 		}
 		if err := <-outcome; !errors.Is(err, group.ErrAborted) {

@@ -61,7 +61,7 @@ var backupMutants = append([]Mutant{
 		Name: "paused-effects-run", Hazard: 63, File: "internal/cluster/control/restore_hold.go", Level: ByTest,
 		Old: "return restores.Pause(g)", New: "return false && restores.Pause(g)",
 		Why:      "the simulator pauses no effects",
-		CaughtBy: "./fleet -run ^TestHazard63_PausedEffectsDoNotRun$",
+		CaughtBy: "./internal/testing/integration/storage -run ^TestHazard63_PausedEffectsDoNotRun$",
 	},
 	{
 		Name: "second-restore-repeats-tokens", Hazard: 63, File: "internal/cluster/control/restore_ids.go", Level: ByTest,
@@ -85,7 +85,7 @@ var backupMutants = append([]Mutant{
 		Name: "index-is-trusted-after-a-restart", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
 		Old: "if processes[node] == boot {", New: "if boot != 0 {",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
-		CaughtBy: "./fleet -run ^TestHazard63_ABackupSinceTheFolderWentBack$",
+		CaughtBy: "./internal/testing/integration/storage -run ^TestHazard63_ABackupSinceTheFolderWentBack$",
 	},
 	{
 		Name: "other-state-at-the-same-index-is-left-out", Hazard: 63, File: "internal/cluster/backup/create.go", Level: ByTest,
@@ -109,13 +109,13 @@ var backupMutants = append([]Mutant{
 		Name: "replaced-group-counts-as-gone", Hazard: 63, File: "internal/cluster/control/backup_states.go", Level: ByTest,
 		Old: "ok && next.Loaded &&", New: "ok && false &&",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
-		CaughtBy: "./fleet -run ^TestHazard63_ABackupFollowsGroupsThatAreReplaced$",
+		CaughtBy: "./internal/testing/integration/storage -run ^TestHazard63_ABackupFollowsGroupsThatAreReplaced$",
 	},
 	{
 		Name: "backup-reads-only-the-copy-of-one-node", Hazard: 63, File: "internal/cluster/control/backup_states.go", Level: ByTest,
 		Old: "return s.Peers.Hears(node) &&", New: "return node == s.ID &&",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
-		CaughtBy: "./fleet -run ^TestHazard63_ABackupNeedsOneGoodCopyAndAMajority$",
+		CaughtBy: "./internal/testing/integration/storage -run ^TestHazard63_ABackupNeedsOneGoodCopyAndAMajority$",
 	},
 	{
 		Name: "backup-needs-room-for-a-snapshot", Hazard: 63, File: "internal/replica/engine/applier/export.go", Level: ByTest,

@@ -14,7 +14,7 @@ var eraseMutants = []Mutant{
 		Name: "erase-skips-the-logs-of-unloaded-members", Hazard: 290, File: "internal/replica/engine/erasure/eraser.go", Level: ByTest,
 		Old: "return u.Common.Unlogged || logged.Base", New: "return true || logged.Base",
 		Why:      "few unloaded members of the simulator have a log",
-		CaughtBy: "./fleet -run ^TestEraseLeavesNothing",
+		CaughtBy: "./internal/testing/integration/storage -run ^TestEraseLeavesNothing",
 	},
 	{
 		Name: "erase-is-complete-without-a-blocked-node", Hazard: 290, File: "internal/cluster/erase/fleet.go", Level: ByFleets,
@@ -25,13 +25,13 @@ var eraseMutants = []Mutant{
 		Name: "erase-ignores-members-that-arrive", Hazard: 290, File: "internal/replica/engine/erasure/mark.go", Level: ByTest,
 		Old: "if uint64(g) < a.below.Load() ||", New: "if false ||",
 		Why:      "the nodes of the simulator erase at nearly the same time",
-		CaughtBy: "./fleet -run ^TestAMemberThatMovesDuringAnErase",
+		CaughtBy: "./internal/testing/integration/storage -run ^TestAMemberThatMovesDuringAnErase",
 	},
 	{
 		Name: "erase-keeps-the-copy-for-a-backup", Hazard: 290, File: "internal/replica/engine/erasure/eraser.go", Level: ByTest,
 		Old: "case cut%2 == 1 && !archive", New: "case false && !archive",
 		Why:      "the simulator does not look into the snapshots that an erase leaves",
-		CaughtBy: "./fleet -run ^TestAMemberThatMovesDuringAnErase",
+		CaughtBy: "./internal/testing/integration/storage -run ^TestAMemberThatMovesDuringAnErase",
 	},
 	{
 		Name: "erase-recycles-old-segments", Hazard: 290, File: "internal/storage/wal/keeper.go", Level: ByTest,

@@ -125,7 +125,7 @@ var fleetMutants = []Mutant{
 		Name: "fresh-node-does-not-listen", Hazard: 39, File: "internal/cluster/bootstrap/create.go", Level: ByTest,
 		Old: "return b.Peers.Started.Add(listen).Sub(b.Exec.Now())", New: "return b.Peers.Started.Add(0 * listen).Sub(b.Exec.Now())",
 		Why:      "in the simulator a founder that lost its data is told of the others",
-		CaughtBy: "./fleet -run ^TestAFounderThatLostItsDataJoinsItsFleet$",
+		CaughtBy: "./internal/testing/integration/nodes -run ^TestAFounderThatLostItsDataJoinsItsFleet$",
 	},
 	{
 		Name: "addresses-of-others-are-not-kept", Hazard: 40, File: "internal/cluster/bootstrap/addresses.go", Level: ByTest,

@@ -7,7 +7,7 @@ func foundInIndexDeploys(name, file, old, new string) Mutant {
 	return Mutant{
 		Name: "global-index-" + name, Hazard: 360, File: file, Old: old, New: new, Level: ByTest,
 		Why:      "the model of indexes renames no fields, and lets calls fail during a deploy that rebuilds an index",
-		CaughtBy: "./fleet -run ^TestHazard360_DeploysDoNotInterruptIndexes$",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestHazard360_DeploysDoNotInterruptIndexes$",
 	}
 }
 

@@ -19,6 +19,6 @@ var joinMutants = []Mutant{
 		Level: ByTest,
 		Why:   "it does harm only if a node of another fleet gets the address",
 		Old:   "b.Peers.Gossip.Forget(m.Node)", New: "_ = m.Node",
-		CaughtBy: "./fleet -run ^TestHazard422_",
+		CaughtBy: "./internal/testing/integration/nodes -run ^TestHazard422_",
 	},
 }

@@ -30,7 +30,7 @@ var deployMutants = []Mutant{
 		Name: "table-begins-without-its-indexes", Hazard: 234, File: "internal/data/tables/upkeep.go", Level: ByTest,
 		Old: "return members.AllHavePrefix(t.Name, indexMarkPrefix(x.Name))", New: "return false",
 		Why:      "few cases of the model fill a new table with over 1,000 rows beside a migrating canary",
-		CaughtBy: "./fleet -run ^TestATableThatBeginsBesideAMigratingCanary",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestATableThatBeginsBesideAMigratingCanary",
 	},
 	foundByDeploys("canary-drops-a-field-alone", "internal/data/tables/write.go",
 		"carried = stored.Dropped.KeepDropped()", "carried = stored.Carried", "fields"),

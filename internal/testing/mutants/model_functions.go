@@ -71,7 +71,7 @@ var functionMutants = []Mutant{
 		Level: ByTest,
 		Old:   "len(t.Steps) > 1 && t.Steps[0].Query {", New: "false {",
 		Why:      "the function only runs again, which the model allows",
-		CaughtBy: "./fleet -run ^TestHazard234_QueriesOfAnAbsentObject",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestHazard234_QueriesOfAnAbsentObject",
 	},
 	{
 		Name: "function-range-lacks-its-last-row", Hazard: 234, File: rowReads, Level: ByTest,

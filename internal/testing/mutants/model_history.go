@@ -86,7 +86,7 @@ var historyMutants = []Mutant{
 		Name: "history-replica-ignores-refuse-as-of", Hazard: 341, File: "internal/state/rsm/timeline/as_of.go", Level: ByModel,
 		Old: "if err := typedef.CheckAsOf(s.Build.Definition()); err != nil {", New: "if err := typedef.CheckAsOf(nil); err != nil {",
 		Scope:    inThePast("restrictions"),
-		CaughtBy: "./fleet -run ^TestATypeCanRefuseQueriesOfThePast$",
+		CaughtBy: "./internal/testing/integration/storage -run ^TestATypeCanRefuseQueriesOfThePast$",
 	},
 	foundInThePast("message-carries-no-time", 341, "internal/state/rsm/timeline/label.go",
 		"h.at = max(h.at, h.label.Sent", "_ = max(h.at, h.label.Sent", "clocks"),

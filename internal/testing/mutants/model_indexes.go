@@ -39,7 +39,7 @@ var indexMutants = []Mutant{
 		"e = old.Merged(e);", "e = old;", "calls"),
 	foundInIndexes("verdict-serves-later-items", "internal/replica/engine/claims.go",
 		"m.applier.Do(e.run)", "q.evaluation = nil\n\t\t\t\tif q.evaluate(m); q.evaluation != nil {\n\t\t\t\t\tq.evaluation.verdicts = e.verdicts\n\t\t\t\t}", "calls").
-		naming("./fleet -run ^TestAnOldRefusalDoesNotFailALaterCommand$"),
+		naming("./internal/testing/integration/calls -run ^TestAnOldRefusalDoesNotFailALaterCommand$"),
 	foundInIndexes("redo-does-not-reclaim", "internal/state/rsm/trial/claims.go",
 		"for _, c := range claims {", "for _, c := range claims[:0] {", "calls"),
 	foundInIndexes("miss-is-not-confirmed", "internal/data/txfunc/lookups.go",
@@ -56,7 +56,7 @@ var indexMutants = []Mutant{
 		"if d == nil && x.Unique && !c.Rewinds {", "if d == nil && x.Unique && false {", "deploys"),
 	foundInIndexes("lacking-build-leaves-rows-out", indexChanges,
 		"} else if d == nil {\n\t\ts.startOver(x)\n", "} else if d == nil {\n", "deploys").
-		naming("./fleet -run ^TestALaggingIndexGetsTheRowsThatACanaryHasWritten$"),
+		naming("./internal/testing/integration/calls -run ^TestALaggingIndexGetsTheRowsThatACanaryHasWritten$"),
 	foundInIndexes("rollback-drops-a-unique-index", "internal/cluster/indexes/declare.go",
 		"return len(p.specs) > 0 || !x.Unique || !x.Enforced", "return true", "deploys"),
 	foundInIndexes("is-ready-with-duplicates", indexLayouts,
@@ -110,6 +110,6 @@ var indexMutants = []Mutant{
 		Name: "global-index-upkeep-is-a-use", Hazard: 360, File: "internal/replica/engine/read.go", Level: ByTest,
 		Why: "no sweep or verification of the model runs while it waits for objects to expire",
 		Old: "if globalindex.IsUpkeep(query) {", New: "if globalindex.IsUpkeep(nil) {",
-		CaughtBy: "./fleet -run ^TestOnlyReadsOfRowsAreAUseOfAnIndexedObject$",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestOnlyReadsOfRowsAreAUseOfAnIndexedObject$",
 	},
 }

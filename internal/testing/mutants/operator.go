@@ -11,13 +11,13 @@ var operatorMutants = []Mutant{
 		Name: "old-release-is-accepted", Hazard: 291, File: "internal/routing/peers/refused.go", Level: ByTest,
 		Why: "the simulator has its own wire, and no node of an old release",
 		Old: "feature.Accepts(beat.Rules) {", New: "feature.Accepts(beat.Rules+1) {",
-		CaughtBy: "./fleet -run ^TestHazard291_",
+		CaughtBy: "./internal/testing/integration/nodes -run ^TestHazard291_",
 	},
 	{
 		Name: "refusal-is-not-shared", Hazard: 291, File: "internal/cluster/bootstrap/refusals.go", Level: ByTest,
 		Why: "the simulator has its own wire, and no node of an old release",
 		Old: "if b.Peers.Refuse(old) {", New: "if false {",
-		CaughtBy: "./fleet -run ^TestARefusedNodeIsReplacedByOneThatJoinsLater$",
+		CaughtBy: "./internal/testing/integration/nodes -run ^TestARefusedNodeIsReplacedByOneThatJoinsLater$",
 	},
 	{
 		Name: "configuration-is-overwritten", Hazard: 241, File: "internal/state/catalog/command_config.go", Level: ByFleets,

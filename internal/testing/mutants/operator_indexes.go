@@ -73,7 +73,7 @@ func inLifeTests(list []Mutant) []Mutant {
 	for i := range list {
 		m := &list[i]
 		m.Hazard, m.Level, m.Why = 350, ByTest, "it needs an operator's command, and a read or write just afterwards"
-		m.CaughtBy = "./fleet -run ^" + m.CaughtBy + "$"
+		m.CaughtBy = "./internal/testing/integration/calls -run ^" + m.CaughtBy + "$"
 	}
 	return list
 }

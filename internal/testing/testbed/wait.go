@@ -1,0 +1,60 @@
+package testbed
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+)
+
+func NoErrors(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Eventually waits in virtual time.
+func (r ClubRig) Eventually(what string, done func() bool) {
+	r.Helper()
+	for range 600 {
+		if done() {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	r.Fatalf("this has not happened within a minute: %s", what)
+}
+
+// Eventually polls for a state for which there is no event.
+func Eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	deadline := time.Now().Add(4 * time.Minute)
+	for !ok() {
+		if time.Now().After(deadline) {
+			t.Fatalf("never: %s", what)
+		}
+		time.Sleep(20 * time.Millisecond) // each call of ok asks a node
+	}
+}
+
+// WithTime returns a context for calls that a busy machine may delay.
+func WithTime(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// Briefly returns the context for a call that must not succeed.
+func Briefly(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// Patiently returns a context for calls that must succeed, also on a busy machine.
+func Patiently(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
