@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Switch is the variable of the environment that turns a bug on, by the mutant's
@@ -32,7 +33,8 @@ type Schemata struct {
 	// Files are the replaced and added files, by their path in the module.
 	Files map[string][]byte
 
-	tests testBinaries
+	tests   testBinaries
+	passing sync.Map // the tests that have passed without a bug
 }
 
 // NewSchemata writes an overlay with the given mutants for the module at root to

@@ -304,3 +304,32 @@ func TestSchemataOfAllMutantsCompile(t *testing.T) {
 type importerFunc func(path string) (*types.Package, error)
 
 func (f importerFunc) Import(path string) (*types.Package, error) { return f(path) }
+
+func TestABrokenTestCatchesNothing(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	root, dir := t.TempDir(), t.TempDir()
+	for file, text := range map[string]string{
+		"go.mod": "module sample\n\ngo 1.26\n",
+		"a.go":   "package sample\n\nfunc f() int { return 1 }\n",
+		"a_test.go": `package sample
+import "testing"
+func TestSound(t *testing.T) { if f() != 1 { t.Fail() } }
+func TestBroken(t *testing.T) { t.Fail() }`,
+	} {
+		if err := os.WriteFile(filepath.Join(root, file), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m := Mutant{Name: "two", File: "a.go", Old: "return 1", New: "return 2"}
+	s, err := NewSchemata(root, dir, []Mutant{m}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]error{"TestSound": nil, "TestBroken": ErrBrokenTest} {
+		m.CaughtBy = ". -run " + name
+		if o, err := s.Test(t.Context(), root, dir, &m); !errors.Is(err, want) || o.Caught != (want == nil) {
+			t.Errorf("%s: caught is %v, and the error %v", name, o.Caught, err)
+		}
+	}
+}

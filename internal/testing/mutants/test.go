@@ -25,7 +25,7 @@ type Outcome struct {
 // compile is ErrNotBuilt, not caught. Test may be called concurrently.
 //
 // The test first runs as in an ordinary test run, which finds most bugs quickly. Only if it does not fail then, it runs again with more
-// seeds, rounds and time.
+// seeds, rounds and time. A test that also fails without the bug catches nothing, and the error is ErrBrokenTest.
 func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant) (Outcome, error) {
 	quick, err := s.test(ctx, root, dir, m, "RAFTFLEET_MORE=", time.Minute)
 	if quick.Caught || err != nil && !errors.Is(err, ErrTimedOut) {
@@ -36,7 +36,33 @@ func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant) (Outco
 	return o, err
 }
 
-func (s *Schemata) test(ctx context.Context, root, dir string, m *Mutant, variable string, timeout time.Duration) (Outcome, error) {
+// ErrBrokenTest means that the test of a bug does not pass without the bug.
+var ErrBrokenTest = errors.New("mutants: the test does not pass without the bug")
+
+// test runs a test with the bug, and after a failure without it. Many bugs share a test, so that result is kept.
+func (s *Schemata) test(
+	ctx context.Context, root, dir string, m *Mutant, variable string, timeout time.Duration,
+) (Outcome, error) {
+	o, err := s.run(ctx, root, dir, m, variable, timeout)
+	key := variable + " " + m.CaughtBy
+	if _, passes := s.passing.Load(key); passes || !o.Caught {
+		return o, err
+	}
+	control, err := s.run(ctx, root, dir, &Mutant{CaughtBy: m.CaughtBy}, variable, controlTimeout)
+	o.CPU += control.CPU
+	if err != nil || control.Caught {
+		o.Caught = false
+		return o, errors.Join(fmt.Errorf("%w: go test %s\n%s", ErrBrokenTest, m.CaughtBy, control.Output), err)
+	}
+	s.passing.Store(key, true)
+	return o, nil
+}
+
+// controlTimeout limits a test without the bug, which has to run to its end.
+const controlTimeout = 15 * time.Minute
+
+// run runs the test of a mutant once. A mutant without a name switches no bug on.
+func (s *Schemata) run(ctx context.Context, root, dir string, m *Mutant, variable string, timeout time.Duration) (Outcome, error) {
 	args := strings.Fields(m.CaughtBy)
 	overlay, environment := s.Overlay, append(os.Environ(), "RAFTFLEET_INTEGRATION=1", variable) // some of the named tests are slow
 	if slices.ContainsFunc(s.Alone, func(alone Mutant) bool { return alone.Name == m.Name }) {
