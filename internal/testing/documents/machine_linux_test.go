@@ -19,7 +19,14 @@ mount --make-rprivate /
 mount -t tmpfs tmpfs "$1"
 mkdir "$1/upper" "$1/work" "$1/root"
 mount -t overlay overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root"
-for folder in /dev "$(go env GOCACHE)" "$(go env GOMODCACHE)"; do mount --rbind "$folder" "$1/root$folder"; done
+if [ "$(findmnt -n -o TARGET -T "$3")" != / ]; then # the overlay shows no other mounts, such as a container's checkout
+  mkdir -p "$1/checkout" "$1/checkout-work" "$1/root$3"
+  mount -t overlay overlay -o "lowerdir=$3,upperdir=$1/checkout,workdir=$1/checkout-work" "$1/root$3"
+fi
+for folder in /dev "$(go env GOCACHE)" "$(go env GOMODCACHE)"; do
+  mkdir -p "$1/root$folder"
+  mount --rbind "$folder" "$1/root$folder"
+done
 mount -t proc proc "$1/root/proc"
 ip link set lo up
 ip route add local 10.0.0.0/8 dev lo
@@ -39,7 +46,7 @@ func onMachine(t *testing.T, script string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute) // a command may wait for a node that did not start
 	defer cancel()
 	var out bytes.Buffer
-	cmd := exec.CommandContext(ctx, "bash", "-c", machine, "bash", t.TempDir(), "cd '"+home+"'\n"+script)
+	cmd := exec.CommandContext(ctx, "bash", "-c", machine, "bash", t.TempDir(), "cd '"+home+"'\n"+script, home)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	for _, v := range os.Environ() {
 		if !strings.HasPrefix(v, "FLEET_") {

@@ -40,7 +40,7 @@ func TestTheModelMovesGroupsInBatches(t *testing.T) {
 		})
 	}
 	for seed := uint64(0); moved == 0 || seed < *fleetSeeds; seed++ {
-		if f := model.New(target, 0).Try(seed); f.Violation != nil || moved == 0 && seed == 30 {
+		if f := model.New(target, 0).Try(firstSeed(t) + seed); f.Violation != nil || moved == 0 && seed == 30 {
 			t.Fatalf("%d members have moved: %v", moved, f)
 		}
 	}

@@ -48,6 +48,7 @@ type outageRun struct {
 func withRegions(t *testing.T, script func(*outageRun)) {
 	t.Parallel()
 	for seed := range max(tuning.Runs[uint64](1, 6), *fleetSeeds) {
+		seed += firstSeed(t)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := modelPlan(seed)
 			p.Faults, p.tcp, p.Size.Nodes, p.zones = 0, true, 6, 3

@@ -30,6 +30,7 @@ type ringRun struct {
 func withRing(t *testing.T, seeds uint64, script func(*ringRun)) {
 	t.Parallel()
 	for seed := range max(tuning.Runs(seeds, 10*seeds), *fleetSeeds) {
+		seed += firstSeed(t)
 		ok := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := modelPlan(seed)
 			p.rowsOnDisk, p.copyRate = true, 50<<10

@@ -24,7 +24,7 @@ func TestFleetsWithASlowDiskHold(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	for seed := range max(1, *fleetSeeds) {
-		p := NewPlan(Fleets, seed+1, AllFaults, Sound)
+		p := NewPlan(Fleets, firstSeed(t)+seed+1, AllFaults, Sound)
 		p.slowDisks = p.Faults&^(Sleep|Compact) != 0
 		hold(t, p)
 	}

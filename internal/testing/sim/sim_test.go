@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
@@ -37,17 +38,21 @@ func hold(t *testing.T, p Plan) Result {
 	return r
 }
 
+// firstSeed returns where the seeds of a test begin. That is 0, unless RAFTFLEET_SEED is set.
+func firstSeed(t *testing.T) uint64 { return seed.Of(t) - 1 }
+
 // holdUntil runs at least some seeds of fleets, and more until everything that is wanted has happened.
 func holdUntil(t *testing.T, least uint64, wanted []string, plan func(seed uint64) Plan) {
 	t.Helper()
 	const most = 30
+	first := firstSeed(t)
 	counts := make(map[string]int64)
 	missing := func(name string) bool { return counts[name] == 0 }
 	for seed := uint64(0); seed < max(least, *fleetSeeds) || slices.ContainsFunc(wanted, missing); seed++ {
 		if seed >= max(most, *fleetSeeds) {
 			t.Fatalf("not all of %q happen in %d seeds: %v", wanted, seed, counts)
 		}
-		for name, n := range hold(t, plan(seed)).Counts {
+		for name, n := range hold(t, plan(first+seed)).Counts {
 			counts[name] += n
 		}
 	}
@@ -73,7 +78,7 @@ func TestFleetsHold(t *testing.T) {
 			if seed > 0 && *fleetSeeds == 0 {
 				integration.Only(t)
 			}
-			hold(t, NewPlan(Fleets, seed, AllFaults, Sound))
+			hold(t, NewPlan(Fleets, firstSeed(t)+seed, AllFaults, Sound))
 		})
 	}
 }
