@@ -97,7 +97,8 @@ func (l *eventLoop) visit(m *member) int64 {
 		return at
 	case m.pace() == liveness.Quiet && m.role == consensus.Leader:
 		m.upkeep.proposeDue(m)
-		if m.checksums.proposeChecksum(m); m.queue.Len() == 0 && now >= m.sleepAt() {
+		m.checksums.proposeChecksum(m)
+		if m.queue.Len() == 0 && now >= m.sleepAt() {
 			m.core.SleepAlone()
 		}
 	case m.pace() == liveness.Quiet:

@@ -62,7 +62,9 @@ func (s *Schemata) test(
 const controlTimeout = 15 * time.Minute
 
 // run runs the test of a mutant once. A mutant without a name switches no bug on.
-func (s *Schemata) run(ctx context.Context, root, dir string, m *Mutant, variable string, timeout time.Duration) (Outcome, error) {
+func (s *Schemata) run(
+	ctx context.Context, root, dir string, m *Mutant, variable string, timeout time.Duration,
+) (Outcome, error) {
 	args := strings.Fields(m.CaughtBy)
 	overlay, environment := s.Overlay, append(os.Environ(), "RAFTFLEET_INTEGRATION=1", variable) // some of the named tests are slow
 	if slices.ContainsFunc(s.Alone, func(alone Mutant) bool { return alone.Name == m.Name }) {

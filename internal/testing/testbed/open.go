@@ -23,7 +23,8 @@ func OpenWithSmallLog(ctx context.Context, cfg fleet.Config, parts deps.Node) (*
 		if err != nil {
 			return nil, nil, err
 		}
-		log, err := wal.Open(filepath.Join(cfg.DataDir, "wal"), wal.Options{Logger: cfg.Logger, Checkpoints: kept, SegmentBytes: 512 << 10})
+		log, err := wal.Open(filepath.Join(cfg.DataDir, "wal"),
+			wal.Options{Logger: cfg.Logger, Checkpoints: kept, SegmentBytes: 512 << 10})
 		return kept, log, err
 	}
 	return fleet.OpenWith(ctx, cfg, parts)

@@ -92,7 +92,9 @@ func TestTriedCallsAreReportedUnderTheirOperations(t *testing.T) {
 		})
 		noErrors(t, err)
 		seen.Expect(t, "a cents <nil>", "a cents <nil>") // once in each run
-		history, err := testbed.Undoer(n).History(f.Ctx, "a", view.HistoryFilter{Table: "slips"}, func(string) error { return nil })
+		history, err := testbed.Undoer(n).History(f.Ctx, "a", view.HistoryFilter{Table: "slips"}, func(string) error {
+			return nil
+		})
 		if err != nil || len(history.Changes) != 1 || history.Changes[0].Operation != "file" {
 			t.Errorf("the history is %+v (%v)", history, err)
 		}

@@ -50,7 +50,10 @@ func TestANewTypeIsPlacedWhereItIsKnown(t *testing.T) {
 		}
 
 		f.Deploy(1, both...)
-		eventually(t, "node 0 hears node 1", func() bool { _, err := novel.commands["add"].Call(ctx, n, "a", 1); return err == nil })
+		eventually(t, "node 0 hears node 1", func() bool {
+			_, err := novel.commands["add"].Call(ctx, n, "a", 1)
+			return err == nil
+		})
 		if s, err := n.GroupStatus(ctx, "a"); err != nil || !slices.Equal(slices.Sorted(slices.Values(s.Target)), []string{"n0", "n1"}) {
 			t.Errorf("the group is on %v: %v", s.Target, err)
 		}
@@ -72,7 +75,10 @@ func TestANewTypeIsPlacedWhereItIsKnown(t *testing.T) {
 		})
 
 		f.Deploy(2, both...)
-		eventually(t, "the group has its third member", func() bool { s, _ := n.GroupStatus(ctx, "a"); return len(s.Target) == 3 })
+		eventually(t, "the group has its third member", func() bool {
+			s, _ := n.GroupStatus(ctx, "a")
+			return len(s.Target) == 3
+		})
 	})
 }
 
@@ -88,7 +94,9 @@ func TestACommandWaitsUntilAllMembersKnowIt(t *testing.T) {
 		refused := func(when, node string) {
 			t.Helper()
 			for leader := range 3 { // also if that node leads
-				eventually(t, "the leadership moves", func() bool { return f.Node(0).TransferLeader(ctx, "g", f.Node(leader).Name()) == nil })
+				eventually(t, "the leadership moves", func() bool {
+					return f.Node(0).TransferLeader(ctx, "g", f.Node(leader).Name()) == nil
+				})
 				for from := range 3 {
 					_, err := call(from, "new")
 					if !errors.Is(err, group.ErrUnknownOperation) || group.OutcomeOf(err) != group.NotProposed ||
@@ -138,7 +146,10 @@ func awaitBuilds(t *testing.T, f *fleettest.Fleet) {
 			t.Fatal(err)
 		}
 		for _, n := range f.Nodes() {
-			eventually(t, "all nodes know the builds", func() bool { d, _ := n.NodeDetail(t.Context(), of.Name()); return d.Build == own.Build })
+			eventually(t, "all nodes know the builds", func() bool {
+				d, _ := n.NodeDetail(t.Context(), of.Name())
+				return d.Build == own.Build
+			})
 		}
 	}
 }
@@ -273,7 +284,10 @@ func TestHazard171_AnAddedFieldIsZeroOnAllMembers(t *testing.T) {
 		for name, want := range want {
 			for _, n := range f.Nodes() {
 				var got withLimit
-				eventually(t, "the member has the command", func() bool { got, _ = get.Call(ctx, n, name, 0, group.Local()); return got.N == want.N })
+				eventually(t, "the member has the command", func() bool {
+					got, _ = get.Call(ctx, n, name, 0, group.Local())
+					return got.N == want.N
+				})
 				if got != want {
 					t.Errorf("%s on %s: %+v, want %+v", name, n.Name(), got, want)
 				}
@@ -307,7 +321,10 @@ func TestHazard172_AnOrderlyStopKeepsWhatWasApplied(t *testing.T) {
 			for i := range groups {
 				for _, n := range f.Nodes() {
 					var got tally
-					eventually(t, "the member has its state", func() bool { got, _ = get.Call(ctx, n, fmt.Sprint(i), 0, group.Local()); return got.N > 0 })
+					eventually(t, "the member has its state", func() bool {
+						got, _ = get.Call(ctx, n, fmt.Sprint(i), 0, group.Local())
+						return got.N > 0
+					})
 					if got.N != 1 {
 						t.Fatalf("group %d on %s: %d, want 1", i, n.Name(), got.N)
 					}

@@ -270,7 +270,8 @@ func TestBuildingAnIndexLeavesNothingInMemory(t *testing.T) {
 			r.Joins(fmt.Sprint("o", i), clubMember{i, fmt.Sprint(i), i}, nil)
 		}
 		atMost := func(loaded int) bool {
-			return !slices.ContainsFunc(f.Nodes(), func(n *fleet.Node) bool { return testbed.MembersInMemory(n) > 1+loaded }) // with the catalog
+			// With the catalog.
+			return !slices.ContainsFunc(f.Nodes(), func(n *fleet.Node) bool { return testbed.MembersInMemory(n) > 1+loaded })
 		}
 		r.Eventually("the objects are unloaded", func() bool { return atMost(shards) })
 		before := shardsOf(r, f.Node(0))
@@ -280,7 +281,8 @@ func TestBuildingAnIndexLeavesNothingInMemory(t *testing.T) {
 			return len(now) == shards && !slices.Equal(now, before)
 		})
 		if time.Sleep(3 * time.Second); !atMost(shards + 4) { // the replicas of the removed shards may still be there
-			t.Errorf("in memory: %d, %d, %d", testbed.MembersInMemory(f.Node(0)), testbed.MembersInMemory(f.Node(1)), testbed.MembersInMemory(f.Node(2)))
+			t.Errorf("in memory: %d, %d, %d",
+				testbed.MembersInMemory(f.Node(0)), testbed.MembersInMemory(f.Node(1)), testbed.MembersInMemory(f.Node(2)))
 		}
 	})
 }

@@ -331,7 +331,8 @@ func TestAScanLeavesNothingInMemory(t *testing.T) {
 		eventually(t, "all members are unloaded", func() bool { return !slices.ContainsFunc(f.Nodes(), loaded) })
 		lines, err := scanWith(t.Context(), f.Node(0), relation.Scan{Parts: []relation.Part{partOf(t, f.Node(0), "binder_sheets")}}, nil)
 		if time.Sleep(2 * time.Second); len(lines) != 20 || err != nil || slices.ContainsFunc(f.Nodes(), loaded) {
-			t.Errorf("%d rows, %v; in memory: %d, %d, %d", len(lines), err, testbed.MembersInMemory(f.Node(0)), testbed.MembersInMemory(f.Node(1)), testbed.MembersInMemory(f.Node(2)))
+			t.Errorf("%d rows, %v; in memory: %d, %d, %d", len(lines), err, testbed.MembersInMemory(f.Node(0)),
+				testbed.MembersInMemory(f.Node(1)), testbed.MembersInMemory(f.Node(2)))
 		}
 	})
 }

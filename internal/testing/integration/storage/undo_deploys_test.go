@@ -126,10 +126,12 @@ func stuckInARewind(t *testing.T) (*fleettest.Fleet, history.Rewind) {
 	f := fleettest.Start(t, 1, first)
 	to := first.spoil(t, f.Node(0), "a")
 	r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
-	_, err := testbed.Undoer(f.Node(0)).Router.Request(t.Context(), "a", 0, protocol.HistoryRequest(protocol.RewindFreeze, r))
+	_, err := testbed.Undoer(f.Node(0)).Router.Request(t.Context(), "a", 0,
+		protocol.HistoryRequest(protocol.RewindFreeze, r))
 	noErrors(t, err)
 	f.Deploy(0, newMemos("no table"))
-	if a, err := testbed.Undoer(f.Node(0)).Router.Request(t.Context(), "a", 0, protocol.HistoryRequest(protocol.RewindApply, r)); err != nil || len(a.Body) == 0 {
+	if a, err := testbed.Undoer(f.Node(0)).Router.Request(t.Context(), "a", 0,
+		protocol.HistoryRequest(protocol.RewindApply, r)); err != nil || len(a.Body) == 0 {
 		t.Fatalf("the step has not failed: %v", err)
 	}
 	return f, r
@@ -205,7 +207,8 @@ func TestADryRunPassesAnIdleObjectThatHasNotAdoptedADeploy(t *testing.T) {
 func TestARewindFailsWithTheReasonForWhichAnEarlierOneIsStuck(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f, stuck := stuckInARewind(t)
-		_, err := testbed.Undoer(f.Node(0)).Begin(t.Context(), view.RewindOptions{Name: "a", To: time.Unix(0, stuck.To)}, "ann")
+		_, err := testbed.Undoer(f.Node(0)).Begin(t.Context(),
+			view.RewindOptions{Name: "a", To: time.Unix(0, stuck.To)}, "ann")
 		noErrors(t, err)
 		eventually(t, "the status names the table", func() bool {
 			r, _ := testbed.Undoer(f.Node(0)).Status(t.Context())
@@ -228,7 +231,8 @@ func TestARestoredObjectRetriesAFailedStepOfItsRewind(t *testing.T) {
 		_, err = f.Node(0).Restore(t.Context(), &file, view.RestoreOptions{})
 		noErrors(t, err)
 		eventually(t, "the step has failed here too", func() bool {
-			a, err := testbed.Undoer(f.Node(0)).Router.Request(t.Context(), "a", 0, protocol.HistoryRequest(protocol.RewindApply, r))
+			a, err := testbed.Undoer(f.Node(0)).Router.Request(t.Context(), "a", 0,
+				protocol.HistoryRequest(protocol.RewindApply, r))
 			return err == nil && len(a.Body) > 0
 		})
 		first := newMemos("")

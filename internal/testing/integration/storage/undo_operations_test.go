@@ -77,7 +77,8 @@ func (f *partsFleet) start(i int, parts deps.Node) *fleet.Node {
 }
 
 func historyOf(t *testing.T, n *fleet.Node, name string) (view.History, error) {
-	return testbed.Undoer(n).History(t.Context(), name, view.HistoryFilter{Table: view.StateTable, Limit: 1}, func(string) error { return nil })
+	return testbed.Undoer(n).History(t.Context(), name, view.HistoryFilter{Table: view.StateTable, Limit: 1},
+		func(string) error { return nil })
 }
 
 // diaryOn writes the first draft of new diaries with one replica, until one of them is on a node that fits. It returns that diary's name.
@@ -405,7 +406,8 @@ func TestAShortHistoryFillsAgainAfterItsLimitIsRaised(t *testing.T) {
 		if !isShortAfterAWindow() {
 			t.Fatal("the history is not reported as short")
 		}
-		if err := testbed.Undoer(n).Keep(t.Context(), "diary", &history.Policy{Keep: time.Minute, Limit: 1 << 20}); err != nil {
+		if err := testbed.Undoer(n).Keep(t.Context(),
+			"diary", &history.Policy{Keep: time.Minute, Limit: 1 << 20}); err != nil {
 			t.Fatal(err)
 		}
 		if isShortAfterAWindow() {

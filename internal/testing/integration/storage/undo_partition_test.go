@@ -48,7 +48,8 @@ func TestOnlyAConfirmedLeaderReleasesAnObjectFromALaterRewind(t *testing.T) {
 					}
 				}
 				later := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
-				_, err = testbed.Undoer(nodes[host]).Router.Request(ctx, object, 0, protocol.HistoryRequest(protocol.RewindFreeze, later))
+				_, err = testbed.Undoer(nodes[host]).Router.Request(ctx, object, 0,
+					protocol.HistoryRequest(protocol.RewindFreeze, later))
 				noErrors(t, err)
 
 				// This catalog lacks the later rewind, so its next leader would be right to release the object. Look before the election.

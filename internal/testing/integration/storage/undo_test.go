@@ -235,7 +235,8 @@ func TestHazard342_ARewindIsWholeAndCanBeUndone(t *testing.T) {
 			if got, err := d.read.Call(t.Context(), n, "d/large", group.None{}); got != before && got != after {
 				t.Fatalf("during the rewind, the object is %q, %v", got, err)
 			}
-			if done, err = testbed.Undoer(n).Status(t.Context()); strings.Contains(done.Waits, group.ErrNoHistory.Error()) || time.Now().After(deadline) {
+			done, err = testbed.Undoer(n).Status(t.Context())
+			if strings.Contains(done.Waits, group.ErrNoHistory.Error()) || time.Now().After(deadline) {
 				t.Fatalf("the rewind is stuck: %+v, %v", done, err)
 			}
 		}
@@ -252,7 +253,8 @@ func TestHazard342_ARewindIsWholeAndCanBeUndone(t *testing.T) {
 		rewind(t, n, view.RewindOptions{Type: "diary", Prefix: "d/", To: done.Undo})
 		d.expect(t, n, "d/large", before)
 		d.expect(t, n, "d/new", "1 writes, 0 rings, 1: n0")
-		h, err := testbed.Undoer(n).History(t.Context(), "d/new", view.HistoryFilter{Table: "pages", Key: "0"}, func(string) error { return nil })
+		h, err := testbed.Undoer(n).History(t.Context(), "d/new", view.HistoryFilter{Table: "pages", Key: "0"},
+			func(string) error { return nil })
 		var got []string
 		for _, c := range h.Changes {
 			got = append(got, fmt.Sprintf("%s %s %s %t", c.Operation, c.Token, c.Kind, strings.Contains(string(c.Old)+string(c.New), `"n"`)))
@@ -424,7 +426,8 @@ func TestHazard343_HistoryStaysOutOfTheWay(t *testing.T) {
 		d.expect(t, n, "idle", "1 writes, 0 rings, 1: a0", group.AsOf(used))
 		d.must(t, n, "next", titles("a")) // although two objects linger
 		time.Sleep(12 * time.Minute)
-		if _, err := testbed.Undoer(n).History(ctx, "idle", view.HistoryFilter{}, func(string) error { return nil }); !errors.Is(err, group.ErrNoGroup) {
+		if _, err := testbed.Undoer(n).History(ctx, "idle", view.HistoryFilter{},
+			func(string) error { return nil }); !errors.Is(err, group.ErrNoGroup) {
 			t.Errorf("after its window, the object still has a history: %v", err)
 		}
 		d.expectUnknown(t, n, "idle", used, "begins at")
