@@ -39,6 +39,8 @@ type contended struct{ deployed }
 
 func (s contended) Fail(seed uint64) { s.Disturb(model.Fault, "", seed) }
 
+func (s contended) Elections() int64 { return s.result.Counts["elections"] }
+
 // Err does not limit the number of groups, since each round creates its own.
 func (s contended) Err() error {
 	if s.failure == nil {

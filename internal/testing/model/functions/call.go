@@ -22,6 +22,8 @@ type record struct {
 	rolledBack bool          // that run has not returned nil
 	refusal    refusal       // of a listed transaction
 	err        error         // any error that is not an answer
+
+	sawElection bool // some group got a new leader during the call
 }
 
 type observation struct {
@@ -45,7 +47,8 @@ func (r *runner) makeCall(n Node, caller int, c call) *record {
 	defer cancel()
 	rec := &record{call: c, id: len(r.records) + 1, caller: caller, node: n.Name(), from: r.tick(), err: errCrashed}
 	r.records = append(r.records, rec)
-	defer func() { rec.to = r.tick() }() // also after a crash
+	elections := r.Elections()
+	defer func() { rec.to, rec.sawElection = r.tick(), r.Elections() > elections }() // also after a crash
 	switch c.kind {
 	case plain:
 		_, rec.err = r.observe(ctx, n, n.Node, rec, c.ops[0])

@@ -9,6 +9,7 @@ import (
 const (
 	tripsPerCall   = 6
 	tripsPerOp     = 6
+	tripsPerCheck  = 2
 	runsOfFunction = 3
 	spareTrips     = 30                     // to create or wake an object, and to find its leader
 	spareTime      = 150 * time.Millisecond // for ticks and short backoffs, which do not shrink with the round trip
@@ -35,6 +36,10 @@ func (r *runner) limit(trips int) time.Duration {
 	return spareTime + time.Duration(spareTrips+trips)*r.RoundTrip
 }
 
+// secondCheck counts the functions that check their objects twice. Balancing may move a leadership, and the new leader
+// has no record of what the function has read. A case may have one.
+const secondCheck = "Atomically checks again after an election"
+
 func (r *runner) checkProgress() {
 	r.checkStalls()
 	for _, rec := range r.records {
@@ -44,7 +49,12 @@ func (r *runner) checkProgress() {
 		if ahead := r.costAhead(rec); ahead > 0 || echoes {
 			trips = rec.cost() + ahead
 		}
-		if took, limit := time.Duration(rec.to-rec.from), r.limit(trips); took > limit {
+		mayCheckAgain := rec.kind == function && rec.sawElection && r.Counts[secondCheck] == 0
+		switch took, limit := time.Duration(rec.to-rec.from), r.limit(trips); {
+		case took <= limit:
+		case mayCheckAgain && took <= r.limit(trips+tripsPerCheck*len(rec.ops)):
+			r.Counts[secondCheck]++
+		default:
 			r.fail("a call takes too long", "%v, or %d round trips, where the limit is %v:\n    %v",
 				took, took/r.RoundTrip, limit, rec)
 		}

@@ -34,6 +34,8 @@ type Fleet interface {
 	Start(jobs ...func(Node)) (wait func())
 	// Lead tries to make a node the leader of a group.
 	Lead(name string, node int)
+	// Elections counts the leaders that all groups have had.
+	Elections() int64
 	// Fail begins a fault of the network, a process or a disk, which ends by itself.
 	Fail(seed uint64)
 }
