@@ -178,7 +178,7 @@ func TestHazard390_ALostAnswerAboutSizesDoesNotSlowADeparture(t *testing.T) {
 func TestHazard390_AnEarlierMoveWithoutProgressDoesNotHoldUpADeparture(t *testing.T) {
 	f := newFleet(t, 5, 1, 0)
 	f.addOn("g", 1, 1, 2, 3)
-	g := f.c.Groups()[0]
+	g := f.c.Groups("", 1)[0]
 	cause := placement.Cause{Kind: placement.Balance, From: 3, To: 4}
 	move := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: []ident.NodeID{1, 2, 4}, Cause: cause}
 	f.apply(&catalog.SetTargets{Targets: []catalog.Target{move}, Now: f.do().Time})

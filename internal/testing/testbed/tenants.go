@@ -13,7 +13,7 @@ import (
 // Tenant is a node with the jars acme/0 to acme/3, of 10 coins each, and one of somebody else.
 type Tenant struct {
 	*Jars
-	t   *testing.T
+	T   *testing.T
 	Ctx context.Context
 	N   *fleet.Node
 }
@@ -31,15 +31,15 @@ func NewTenant(t *testing.T) *Tenant {
 }
 
 func (a *Tenant) Adds(name string, coins, want int, opts ...group.CallOption) {
-	a.t.Helper()
+	a.T.Helper()
 	if got, err := a.Add.Call(a.Ctx, a.N, name, coins, opts...); got != want || err != nil {
-		a.t.Fatalf("%s has %d coins, %v; want %d", name, got, err, want)
+		a.T.Fatalf("%s has %d coins, %v; want %d", name, got, err, want)
 	}
 }
 
 func (a *Tenant) Remove(numbers ...int) {
-	a.t.Helper()
+	a.T.Helper()
 	for _, i := range numbers {
-		NoErrors(a.t, a.N.RemoveConsensusGroup(a.Ctx, fmt.Sprint("acme/", i)))
+		NoErrors(a.T, a.N.RemoveConsensusGroup(a.Ctx, fmt.Sprint("acme/", i)))
 	}
 }

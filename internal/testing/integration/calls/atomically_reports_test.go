@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
@@ -70,7 +71,7 @@ func TestOperatorsSeeConflictsAndHoldsButNoFailures(t *testing.T) {
 }
 
 func topOf(f tillFleet, n *fleet.Node) view.Top {
-	top, err := n.Top(f.Ctx)
+	top, err := api.Ask(f.Ctx, testbed.Questions(n), api.Top, api.About{})
 	noErrors(f.T, err)
 	return top
 }

@@ -111,7 +111,7 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 		time.Sleep(time.Second) // so that no snapshot replaces the log between two reads of a size
 		expect := func(about api.About, want string) {
 			t.Helper()
-			all, err := node.ListGroupsAbout(r.Ctx, about)
+			all, err := api.Ask(r.Ctx, testbed.Questions(node), api.ListGroups, about)
 			r.Must(err)
 			var got []string
 			for _, g := range all {
@@ -135,7 +135,8 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 		r.Joins("eu/a", clubMember{ID: 1}, nil)
 		time.Sleep(time.Second)
 		expect(api.About{By: "load", Limit: 9}, "[eu/a]")
-		if _, err := node.ListGroupsAbout(r.Ctx, api.About{By: "size", After: "eu/a"}); !errors.Is(err, group.ErrInvalidArgument) {
+		if _, err := api.Ask(r.Ctx, testbed.Questions(node), api.ListGroups,
+			api.About{By: "size", After: "eu/a"}); !errors.Is(err, group.ErrInvalidArgument) {
 			t.Errorf("a second page: %v", err)
 		}
 	})
