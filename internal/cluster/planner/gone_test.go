@@ -49,6 +49,7 @@ func TestANodeThatDiesWhileLeavingIsSoonForgotten(t *testing.T) {
 	f.addOn("g", 1, 1, 2, 3)
 	f.depart(catalog.Leaving, 1)
 	f.silence(1)
+	f.missed = map[ident.NodeID]bool{1: true}
 	f.decideFor(time.Second)
 	f.after(f.limits.PurgeAfter)
 	f.decideFor(3 * time.Second)

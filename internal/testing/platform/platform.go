@@ -239,11 +239,20 @@ func (p *Platform) poll(m *Machine) {
 		p.fail(fmt.Errorf("the process of machine %v has ended without a signal", m))
 	case m.state == starting && p.cloud.Ready(m):
 		m.state = running
-		if m.unwanted {
-			p.terminate(m)
-		}
+		p.stopAgain(m)
+	case m.state == running:
+		p.stopAgain(m)
 	case m.state == starting && late:
 		p.fail(fmt.Errorf("machine %v is not ready %s after its start", m, readyLimit))
+	}
+}
+
+// stopAgain stops a machine that has been restarted although it is unwanted. Without LeaveOnShutdown, a node exits at
+// once if no other one can take its replicas. New nodes may need its vote to join, so the third attempt waits for them.
+func (p *Platform) stopAgain(m *Machine) {
+	isStarting := func(other *Machine) bool { return other.state == starting }
+	if m.unwanted && (p.Leaves || m.stops < 2 || !slices.ContainsFunc(p.wanted(), isStarting)) {
+		p.terminate(m)
 	}
 }
 
