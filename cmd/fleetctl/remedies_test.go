@@ -226,7 +226,8 @@ func TestEveryCommandInARemedyIsFollowed(t *testing.T) {
 	}
 	var tests []byte
 	files, _ := filepath.Glob("../../fleet/*_test.go")
-	for _, name := range append(files, "table_problems_test.go") {
+	more, _ := filepath.Glob("../../internal/testing/integration/*/*_test.go")
+	for _, name := range slices.Concat(files, more, []string{"table_problems_test.go"}) {
 		b, _ := os.ReadFile(name)
 		tests = append(tests, b...)
 	}
