@@ -155,11 +155,6 @@ func (m *member) mayRelease(it *protocol.Item, size int) bool {
 	return m.applier.Ledger().Releases(it) && m.host.Health.reserve.ForGroups() > int64(size)
 }
 
-// mayBeLocked reports whether queries may have to wait for a decision. That is not known before the member has applied its log.
-func (m *member) mayBeLocked() bool {
-	return m.applier.Ledger().ReadsWait || m.spec.Loaded && m.appliedAt < m.core.LastIndex()
-}
-
 // LedgerTotals sums up the ledgers of groups.
 type LedgerTotals struct {
 	Keys, Messages, Locks int64

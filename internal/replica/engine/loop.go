@@ -240,7 +240,10 @@ func (l *eventLoop) handle(in *inbox) {
 		if r.kind == readForPeer {
 			r.member.reads.allDue = 0
 		}
-		if r.kind.startsOwnRound() || r.kind == readConfirm && r.member.mayBeLocked() {
+		if r.kind == readConfirm {
+			r.member.upkeep.noteUse(r.member)
+		}
+		if r.kind.startsOwnRound() {
 			r.member.reads.startRound(r.member, []func(ReadGrant, error){r.done}, r.kind)
 		} else {
 			r.member.reads.arrived = append(r.member.reads.arrived, r.done)

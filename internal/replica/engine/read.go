@@ -52,8 +52,10 @@ func (k readKind) awaitsDecision() bool {
 	return k == readQuery || k == readForScan || k == readForTrial
 }
 
+// startsOwnRound reports whether a read must not share the round of the queries. That round may come to wait for a lock
+// even if the object is free when it begins.
 func (k readKind) startsOwnRound() bool {
-	return k == readProbe || k == readForWriter || k == readForScan || k == readForTrial
+	return k != readQuery && k != readForPeer && k != readForWatch
 }
 
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query. Under a lease, it usually does so

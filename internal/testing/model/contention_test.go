@@ -54,6 +54,7 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 		620:       "relays",  // a node hears of a new object only with the next heartbeat
 		779:       "",        // commands that must step aside keep taking keys from the winner
 		752678468: "",        // the object that was called last is checked first, and loses its record
+		881100024: "",        // an object is locked while a transaction asks whether it is absent
 	} {
 		if f := functions.NewProgress(sim.Functions(nil), theme).Try(seed); !f.Passing() {
 			t.Error(f)
