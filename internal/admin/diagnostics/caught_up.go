@@ -21,10 +21,12 @@ const (
 	catchUpTimeout = 4 * time.Second
 )
 
-var errFirstCheck = errors.New("the first check is still running")
+var errUnchecked = errors.New("the first check is still running")
 
 // catchUp is the progress of this node since it started, or was last unhealthy.
 type catchUp struct {
+	checked chan struct{} // closed after the first check
+
 	mu       sync.Mutex
 	checking bool
 	next     int64 // the monotonic time of the next check
@@ -43,13 +45,17 @@ func (in *Inspector) FellBehind() { in.catchUp.Store(nil) }
 // any work until FellBehind is called. Its errors name no groups, because anybody may read them.
 func (in *Inspector) CaughtUp(ctx context.Context) error {
 	p := in.catchUp.Load()
-	if p == nil {
-		p = &catchUp{result: errFirstCheck}
-		if !in.catchUp.CompareAndSwap(nil, p) {
-			return errFirstCheck
-		}
+	for ; p == nil; p = in.catchUp.Load() {
+		in.catchUp.CompareAndSwap(nil, &catchUp{checked: make(chan struct{}), result: errUnchecked})
 	}
 	p.mu.Lock()
+	if p.checking && p.result == errUnchecked { // there is no earlier result to return
+		p.mu.Unlock()
+		if in.Exec.Await(ctx, 0, p.checked) != nil {
+			return errUnchecked
+		}
+		p.mu.Lock()
+	}
 	if p.result == nil || p.checking || in.Exec.Monotonic() < p.next {
 		defer p.mu.Unlock()
 		return p.result
@@ -61,6 +67,9 @@ func (in *Inspector) CaughtUp(ctx context.Context) error {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.result == errUnchecked {
+		close(p.checked)
+	}
 	p.checking, p.next, p.result = false, in.Exec.Monotonic()+int64(catchUpInterval), err
 	return err
 }
