@@ -39,7 +39,7 @@ type contended struct{ deployed }
 
 func (s contended) Fail(seed uint64) { s.Disturb(model.Fault, "", seed) }
 
-func (s contended) Elections() int64 { return s.result.Counts["elections"] }
+func (s contended) Elections() int64 { return s.result.Counts["changes of leader"] }
 
 // Err does not limit the number of groups, since each round creates its own.
 func (s contended) Err() error {

@@ -144,6 +144,9 @@ func (g *groupModel) leads(by *node, id ident.MemberID, term uint64) {
 	g.leaders[term] = id
 	g.newest, g.ledSince = max(g.newest, term), g.w.now
 	g.w.result.Counts["elections"]++
+	if len(g.leaders) > 1 {
+		g.w.result.Counts["changes of leader"]++
+	}
 	g.elected(by, id, term)
 	if g.history != nil {
 		g.history.noteRemoved(term)

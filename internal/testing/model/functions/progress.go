@@ -3,6 +3,8 @@ package functions
 import (
 	"slices"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // The terms of the limits that DESIGN.md states under "Progress".
@@ -38,7 +40,7 @@ func (r *runner) limit(trips int) time.Duration {
 
 // secondCheck counts the functions that check their objects twice. Balancing may move a leadership, and the new leader
 // has no record of what the function has read. A case may have one.
-const secondCheck = "Atomically checks again after an election"
+var secondCheck = driver.Allowance{Reason: "Atomically checks again after a change of leader", Burst: 6}
 
 func (r *runner) checkProgress() {
 	r.checkStalls()
@@ -49,11 +51,11 @@ func (r *runner) checkProgress() {
 		if ahead := r.costAhead(rec); ahead > 0 || echoes {
 			trips = rec.cost() + ahead
 		}
-		mayCheckAgain := rec.kind == function && rec.sawElection && r.Counts[secondCheck] == 0
+		mayCheckAgain := rec.kind == function && rec.sawElection && r.Allowed[secondCheck] == 0
 		switch took, limit := time.Duration(rec.to-rec.from), r.limit(trips); {
 		case took <= limit:
 		case mayCheckAgain && took <= r.limit(trips+tripsPerCheck*len(rec.ops)):
-			r.Counts[secondCheck]++
+			r.Allow(secondCheck)
 		default:
 			r.fail("a call takes too long", "%v, or %d round trips, where the limit is %v:\n    %v",
 				took, took/r.RoundTrip, limit, rec)
@@ -77,7 +79,7 @@ func (r *runner) costAhead(rec *record) (total int) {
 }
 
 // hiddenRerun counts the silences that span two runs of listed steps. A case may have one.
-const hiddenRerun = "Transact is silent for two runs"
+var hiddenRerun = driver.Allowance{Reason: "Transact is silent for two runs", Burst: 6}
 
 // mayRunAsFunction reports whether the caller's node may run listed steps as a function, whose answers nobody sees.
 func (c call) mayRunAsFunction() bool {
@@ -111,8 +113,8 @@ func (r *runner) checkStalls() {
 		}
 		switch limit, took := r.limit(largest), time.Duration(to-from); {
 		case waiting == nil || took <= limit:
-		case took <= r.limit(hidden) && r.Counts[hiddenRerun] == 0:
-			r.Counts[hiddenRerun]++
+		case took <= r.limit(hidden) && r.Allowed[hiddenRerun] == 0:
+			r.Allow(hiddenRerun)
 		default:
 			r.fail("all calls stall", "the calls %v get no answer from %s to %s ms, where the limit is %v",
 				waiting, clock(from), clock(to), limit)

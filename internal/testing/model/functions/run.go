@@ -34,7 +34,7 @@ type Fleet interface {
 	Start(jobs ...func(Node)) (wait func())
 	// Lead tries to make a node the leader of a group.
 	Lead(name string, node int)
-	// Elections counts the leaders that all groups have had.
+	// Elections counts the leaders that all groups have had after their first ones.
 	Elections() int64
 	// Fail begins a fault of the network, a process or a disk, which ends by itself.
 	Fail(seed uint64)
