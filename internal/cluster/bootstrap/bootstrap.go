@@ -89,6 +89,7 @@ type Bootstrap struct {
 
 	drainedAt  atomic.Int64  // of the operator's drain under which Activate returned last, see ActivatedDrained
 	entered    atomic.Bool   // see Entered
+	enrolling  atomic.Bool   // see MayBeListed
 	nameStored atomic.Bool   // see nameKey
 	discarded  atomic.Uint64 // the member of the catalog that discardAhead has given up
 
@@ -140,6 +141,9 @@ func (b *Bootstrap) Activate(ctx context.Context, zone string) error {
 
 // Entered reports whether this process has entered the fleet. Until then, its copy of the catalog may be as old as its last run.
 func (b *Bootstrap) Entered() bool { return b.entered.Load() }
+
+// MayBeListed reports whether this process has sent its registration, whether or not it has got the answer.
+func (b *Bootstrap) MayBeListed() bool { return b.enrolling.Load() }
 
 // adopt records that this node belongs to a fleet. It never belongs to another one.
 func (b *Bootstrap) adopt(fleet ident.FleetID) error {
@@ -238,6 +242,7 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 		register.Has = info.Member
 	}
 	renew := b.needsNewMember(of)
+	b.enrolling.Store(true)
 	me, err := b.register(ctx, of, register)
 	if err == nil && renew && (!hosted || info.Member == me.Member) {
 		me, err = b.renewMember(ctx, of, register)

@@ -91,9 +91,9 @@ func (l *leave) step(ctx context.Context) error {
 	c := l.Catalog.Current()
 	if c == nil {
 		if len(l.Directory.Hosted()) == 0 {
-			return nil // the node was never active
+			return l.withdraw(ctx)
 		}
-		return errors.New("the node has no copy of the catalog yet")
+		return errNoCopy
 	}
 	me, listed := c.Node(l.ID)
 	if listed && me.State != placement.Dead {
@@ -120,6 +120,27 @@ func (l *leave) step(ctx context.Context) error {
 	_, err := l.Router.ProposeTo(ctx, c.ID(), &catalog.ForgetNode{ID: l.ID, IfSince: max(me.Since, 1)})
 	if err != nil && !errors.Is(err, catalog.ErrNoNode) {
 		return fmt.Errorf("the catalog has not removed the node: %w", err)
+	}
+	return nil
+}
+
+var errNoCopy = errors.New("the node has no copy of the catalog yet")
+
+// withdraw takes back the registration of a node that was stopped before it became active. Its disk has nothing that
+// the fleet needs, so the node leaves even if the catalog does not answer.
+func (l *leave) withdraw(ctx context.Context) error {
+	if !l.Bootstrap.MayBeListed() {
+		return nil
+	}
+	err := l.Bootstrap.Left(ctx) // waits for an Activate that is still running
+	if len(l.Directory.Hosted()) > 0 {
+		return errNoCopy
+	}
+	if err == nil {
+		_, err = l.Router.ProposeTo(ctx, l.Catalog.Group(), &catalog.ForgetNode{ID: l.ID})
+	}
+	if err != nil && !errors.Is(err, catalog.ErrNoNode) {
+		l.Log.Warn("the node may stay listed until the fleet notices that it is gone", "error", err)
 	}
 	return nil
 }

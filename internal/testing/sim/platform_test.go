@@ -90,3 +90,9 @@ func TestHazard390_APlatformReplacesMachines(t *testing.T) {
 		})
 	}
 }
+
+func TestANodeThatStopsWhileItRegistersIsNotListed(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	hold(t, PlatformPlan(882200113))
+}
