@@ -149,7 +149,7 @@ func TestANewObjectRefusesItsOwnDuplicates(t *testing.T) {
 
 func TestALookupCountsAsOneCall(t *testing.T) {
 	c := newClubs().Indexed()
-	r := clubRig{t, c, t.Context(), grouptest.NewFleet(t, c)}
+	r := clubRig{T: t, Clubs: c, Ctx: t.Context(), Via: grouptest.NewFleet(t, c)}
 	r.Must(r.Atomically(func(tx clubRig) error {
 		for i := range typedef.MaxGroups {
 			tx.Owns(fmt.Sprint(i), "")
@@ -184,12 +184,12 @@ func (f forgedMove) Command(
 func TestTheCoordinatorConfirmsThatAMovedKeyIsFreed(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().Indexed()
-		r := clubRig{t, c, patiently(t), fleettest.Start(t, 1, c).Node(0)}
+		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: fleettest.Start(t, 1, c).Node(0)}
 		r.Must(r.Adds("owner", 1, "ann"))
 		ctx, stop := context.WithCancel(r.Ctx)
 		defer stop()
 		commits := 0
-		err := clubRig{t, c, ctx, forgedMove{r.Via, &commits, stop}}.Atomically(func(tx clubRig) error {
+		err := clubRig{T: t, Clubs: c, Ctx: ctx, Via: forgedMove{r.Via, &commits, stop}}.Atomically(func(tx clubRig) error {
 			return errors.Join(tx.Removes("owner", 1), tx.Adds("a", 1, "ann"))
 		})
 		if err == nil || commits != 1 {

@@ -50,7 +50,7 @@ var (
 	newTills     = testbed.NewTills
 	noErrors     = testbed.NoErrors
 	onBothFleets = testbed.OnBothFleets
-	patiently    = testbed.Patiently
+	patiently    = testbed.WithTime
 	restored     = testbed.Restored
 	skipWaits    = testbed.SkipWaits
 	startClubs   = testbed.StartClubs

@@ -117,7 +117,7 @@ func TestATenantGetsBackTheMessageOfAGroupThatHadEnded(t *testing.T) {
 	n := fleettest.Start(t, 1, j).Node(0)
 	var delivers atomic.Bool
 	n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestDeliver && !delivers.Load() })
-	a := &tenant{j, t, ctx, n}
+	a := &tenant{Jars: j, T: t, Ctx: ctx, N: n}
 	a.Adds("acme/1", 1, 1)
 	_, err := j.Write.Call(ctx, n, "acme/0", "acme/1")
 	noErrors(t, err)

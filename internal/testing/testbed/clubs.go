@@ -222,7 +222,7 @@ func OnBothFleets(t *testing.T, test func(ClubRig)) {
 	t.Run("nodes", func(t *testing.T) {
 		fleettest.Synctest(t, func(t *testing.T) {
 			c := NewClubs().Indexed()
-			test(ClubRig{t, c, Patiently(t), fleettest.Start(t, 3, c).Node(1)})
+			test(ClubRig{t, c, WithTime(t), fleettest.Start(t, 3, c).Node(1)})
 		})
 	})
 	t.Run("grouptest", func(t *testing.T) {

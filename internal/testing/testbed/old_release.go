@@ -42,7 +42,7 @@ const Current = 0 // in place of a release
 
 // NewOldFleet starts n nodes of a release, with the group "a".
 func NewOldFleet(t *testing.T, n, release int) *oldFleet {
-	f := &oldFleet{T: t, Ctx: Patiently(t), Jars: NewJars(group.DefineObject, "jar", 0), network: memnet.New()}
+	f := &oldFleet{T: t, Ctx: WithTime(t), Jars: NewJars(group.DefineObject, "jar", 0), network: memnet.New()}
 	t.Cleanup(f.network.Close)
 	for i := range f.dirs {
 		f.dirs[i] = t.TempDir()

@@ -23,7 +23,7 @@ var Acme = view.Selection{Prefix: "acme/"}
 func NewTenant(t *testing.T) *Tenant {
 	j, cfg := NewJars(group.DefineObject, "jar", 1), Config(t, "n1")
 	cfg.Types = []group.Type{j}
-	a := &Tenant{j, t, Patiently(t), Activate(t, "z", cfg)}
+	a := &Tenant{j, t, WithTime(t), Activate(t, "z", cfg)}
 	for _, name := range []string{"acme/0", "acme/1", "acme/2", "acme/3", "other"} {
 		a.Adds(name, 10, 10, group.WithKey("first"))
 	}

@@ -14,18 +14,6 @@ func NoErrors(t *testing.T, errs ...error) {
 	}
 }
 
-// Eventually waits in virtual time.
-func (r ClubRig) Eventually(what string, done func() bool) {
-	r.Helper()
-	for range 600 {
-		if done() {
-			return
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	r.Fatalf("this has not happened within a minute: %s", what)
-}
-
 // Eventually polls for a state for which there is no event.
 func Eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
@@ -48,13 +36,6 @@ func WithTime(t *testing.T) context.Context {
 // Briefly returns the context for a call that must not succeed.
 func Briefly(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// Patiently returns a context for calls that must succeed, also on a busy machine.
-func Patiently(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -14,10 +14,11 @@ import (
 func TestALockClaimsOnlyTheKeysThatItAdds(t *testing.T) {
 	onBothFleets(t, func(r clubRig) {
 		for _, c := range []struct{ former, next, email string }{{"a", "b", "ann"}, {"d", "c", "bob"}} {
-			r.Joins(c.former, clubMember{1, c.email, 0}, nil)
+			r.Joins(c.former, clubMember{ID: 1, Email: c.email, Age: 0}, nil)
 			_, err := r.Leave.Call(r.Ctx, r.Via, c.former, 1) // its entry stays for a moment
 			r.Must(err)
-			r.Must(group.Transact(r.Ctx, r.Via, r.Put.On(c.former, clubMember{1, "jo" + c.email, 0}), r.Put.On(c.next, clubMember{1, c.email, 0})))
+			r.Must(group.Transact(r.Ctx, r.Via, r.Put.On(c.former, clubMember{ID: 1, Email: "jo" + c.email, Age: 0}),
+				r.Put.On(c.next, clubMember{ID: 1, Email: c.email, Age: 0})))
 			r.Owns(c.email, c.next)
 		}
 	})
@@ -27,10 +28,11 @@ func TestATimerThatWaitsForAnIndexKeepsItsPlace(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().Indexed()
 		n := fleettest.Start(t, 3, c).Node(0)
-		r := clubRig{t, c, patiently(t), n}
-		r.Joins("a", clubMember{1, "bob", 1}, nil)
+		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: n}
+		r.Joins("a", clubMember{ID: 1, Email: "bob", Age: 1}, nil)
 		r.Must(c.ByEmail.CatchUp(r.Ctx, n))
-		for _, m := range []clubMember{{1, "ann", 2}, {1, "bob", 3}} { // the second one takes no key if it runs first
+		// The second one takes no key if it runs first.
+		for _, m := range []clubMember{{ID: 1, Email: "ann", Age: 2}, {ID: 1, Email: "bob", Age: 3}} {
 			_, err := c.Later.Call(r.Ctx, n, "a", m)
 			r.Must(err)
 		}
@@ -50,11 +52,12 @@ func TestAFunctionFindsNoKeyInAnIndexWithDuplicates(t *testing.T) {
 		old, next := newClubs(), newClubs().Indexed()
 		f := fleettest.Start(t, 1, old)
 		for _, object := range []string{"a", "b"} {
-			clubRig{t, old, t.Context(), f.Node(0)}.Joins(object, clubMember{1, "ann", 1}, nil)
+			clubRig{T: t, Clubs: old, Ctx: t.Context(), Via: f.Node(0)}.Joins(object,
+				clubMember{ID: 1, Email: "ann", Age: 1}, nil)
 		}
 		f.Deploy(0, next)
-		r := clubRig{t, next, patiently(t), f.Node(0)}
-		r.Eventually("the duplicate is found", func() bool {
+		r := clubRig{T: t, Clubs: next, Ctx: patiently(t), Via: f.Node(0)}
+		eventually(r.T, "the duplicate is found", func() bool {
 			_, _, err := next.ByEmail.Get(r.Ctx, r.Via, "ann")
 			return err != nil && strings.Contains(err.Error(), "duplicate")
 		})
@@ -75,14 +78,14 @@ func TestAFunctionFindsNoKeyInAnIndexWithDuplicates(t *testing.T) {
 func TestAFunctionTakesAFreeKeyWithoutWaiting(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().Indexed()
-		r := clubRig{t, c, patiently(t), fleettest.Start(t, 3, c).Node(0)}
-		r.Joins("a", clubMember{1, "ann", 1}, nil)
-		r.Eventually("the index is ready", func() bool {
+		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: fleettest.Start(t, 3, c).Node(0)}
+		r.Joins("a", clubMember{ID: 1, Email: "ann", Age: 1}, nil)
+		eventually(r.T, "the index is ready", func() bool {
 			_, found, _ := c.ByEmail.Get(r.Ctx, r.Via, "ann")
 			return found
 		})
 		for i := range 5 {
-			began, m := time.Now(), clubMember{2 + i, fmt.Sprint("new", i), 1}
+			began, m := time.Now(), clubMember{ID: 2 + i, Email: fmt.Sprint("new", i), Age: 1}
 			_, err := group.Atomically(r.Ctx, r.Via, func(tx group.Caller) (group.None, error) {
 				if _, found, err := c.ByEmail.Get(r.Ctx, tx, m.Email); found || err != nil {
 					return group.None{}, err

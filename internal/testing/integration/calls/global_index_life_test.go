@@ -51,7 +51,7 @@ func TestARewindKeepsGlobalIndexes(t *testing.T) {
 		r.Rewinds(tenant)
 		for email, object := range map[string]string{"ann": "t/a", "bob": "t/b", "cy": "t/c"} {
 			r.Owns(email, object)
-			r.Joins("other/x", clubMember{1, email, 0}, group.ErrDuplicate)
+			r.Joins("other/x", clubMember{ID: 1, Email: email, Age: 0}, group.ErrDuplicate)
 		}
 		r.SlugIsOf("chess", "t/c")
 		r.CatchesUp("t/a1:1 t/b2:2 t/c3:3")
@@ -96,7 +96,7 @@ func TestAKeyGoesEitherToARewindOrToAWriter(t *testing.T) {
 			var err error
 			writer.Go(func() {
 				time.Sleep(time.Duration(round*round) * 200 * time.Microsecond)
-				_, err = r.Put.Call(r.Ctx, r.Via, "b", clubMember{round, email, 0})
+				_, err = r.Put.Call(r.Ctx, r.Via, "b", clubMember{ID: round, Email: email, Age: 0})
 			})
 			failure := rewind(r.T, r.Node, o).Failure
 			writer.Wait()
@@ -145,7 +145,7 @@ func TestARestoreKeepsGlobalIndexes(t *testing.T) {
 		empty.Owns("ann", "") // so it has shards
 		restored(r.T, empty.Node, view.RestoreOptions{}, withCopy)
 		for _, r := range []lifeRig{empty, r} {
-			r.Joins("other", clubMember{1, "bob", 0}, group.ErrDuplicate)
+			r.Joins("other", clubMember{ID: 1, Email: "bob", Age: 0}, group.ErrDuplicate)
 			r.Owns("ann", "t/a")
 			r.Owns("cy", "")
 			r.SlugIsOf("chess", "t/b")
@@ -160,7 +160,7 @@ func TestAnArchiveAndAFirstStateKeepGlobalIndexes(t *testing.T) {
 		r.Must(r.Node.RemoveConsensusGroup(r.Ctx, "a", fleet.Keep()))
 		r.Has("other", 2, "ann")
 		r.IsNamed("other", "chess")
-		state, err := r.EncodeState(&club{"chess"})
+		state, err := r.EncodeState(&club{Slug: "chess"})
 		r.Must(err)
 		r.IsNamed("b", "go")
 		r.Ends("b") // it lingers
@@ -209,7 +209,7 @@ func TestABackupHasNoKeyTwiceWhileKeysMove(t *testing.T) {
 		mover.Go(func() {
 			time.Sleep(time.Second)
 			_, left := r.Leave.Call(r.Ctx, r.Via, "a", 1)
-			if _, err := r.Put.Call(r.Ctx, r.Via, "z", clubMember{1, "ann", 1}); err != nil || left != nil {
+			if _, err := r.Put.Call(r.Ctx, r.Via, "z", clubMember{ID: 1, Email: "ann", Age: 1}); err != nil || left != nil {
 				t.Error(left, err)
 			}
 		})
@@ -232,7 +232,7 @@ func TestAnEraseReachesGlobalIndexes(t *testing.T) {
 		for _, label := range []string{"kept", "deleted", "overwritten", "ended", "removed"} {
 			r.Has(label, 1, "MARK<"+label+">")
 		}
-		r.Joins("kept", clubMember{2, "MARK<deleted>", 0}, group.ErrDuplicate)
+		r.Joins("kept", clubMember{ID: 2, Email: "MARK<deleted>", Age: 0}, group.ErrDuplicate)
 		time.Sleep(time.Second)
 		r.Removes("removed")
 		r.Ends("ended")
@@ -255,7 +255,7 @@ func TestAnEraseIsBlockedWhileAnIndexMayHaveDeletedKeys(t *testing.T) {
 			r.Fatalf("while an object is unavailable: %v", err)
 		}
 		r.Fleet.Start(host)
-		r.Eventually("another erase begins by itself, and is completed", func() bool {
+		eventually(r.T, "another erase begins by itself, and is completed", func() bool {
 			time.Sleep(time.Second)
 			p, _ := other.EraseProgress(r.Ctx)
 			return p.Completed == 2
@@ -314,7 +314,7 @@ func TestGlobalIndexesOutliveTheRecoveryOfEverything(t *testing.T) {
 			return errors.Join(r.ByEmail.CatchUp(r.Ctx, r.Via), r.ByAge.CatchUp(r.Ctx, r.Via)) == nil
 		})
 		r.Owns("ann", "a")
-		r.Joins("a", clubMember{3, "bob", 0}, group.ErrDuplicate)
+		r.Joins("a", clubMember{ID: 3, Email: "bob", Age: 0}, group.ErrDuplicate)
 		r.CatchesUp("a1:1 b2:2")
 	})
 }
@@ -324,7 +324,7 @@ func TestGlobalIndexesFollowMigrationsAndIdleObjects(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		old, next := newClubs().Indexed(), newClubs().Indexed()
 		group.MigrateRows(next.Members, 1, func(m clubMember) (clubMember, error) {
-			return clubMember{m.ID, strings.ToLower(m.Email), m.Age + 1}, nil
+			return clubMember{ID: m.ID, Email: strings.ToLower(m.Email), Age: m.Age + 1}, nil
 		})
 		next.OnDemand(group.OnDemand{RemoveAfter: time.Hour})
 		r := startClubs(t, old, fleet.Config{})

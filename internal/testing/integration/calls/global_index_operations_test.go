@@ -27,7 +27,7 @@ type indexOperator struct {
 }
 
 func operateClubs(t *testing.T, c *clubs, n *fleet.Node) indexOperator {
-	return indexOperator{clubRig{t, c, t.Context(), n}, n}
+	return indexOperator{clubRig{T: t, Clubs: c, Ctx: t.Context(), Via: n}, n}
 }
 
 func (o indexOperator) listed(index string) view.GlobalIndex {
@@ -83,14 +83,14 @@ func TestVerifyFindsLostEntriesAndRebuildRepairsThem(t *testing.T) {
 		c := newClubs().Indexed()
 		o := operateClubs(t, c, fleettest.Start(t, 3, c).Node(1))
 		o.awaits("email", "age", "slug")
-		o.Joins("a", clubMember{1, "ann", 30}, nil)
-		o.Joins("b", clubMember{2, "bob", 30}, nil)
+		o.Joins("a", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
+		o.Joins("b", clubMember{ID: 2, Email: "bob", Age: 30}, nil)
 		if check := o.verifies("age", ""); check.Objects != 2 || check.Keys != 2 || check.Entries != 2 {
 			t.Fatalf("%+v", check)
 		}
 		o.loses("age", "a")
 		o.loses("email", "a")
-		o.Joins("b", clubMember{3, "ann", 31}, nil)
+		o.Joins("b", clubMember{ID: 3, Email: "ann", Age: 31}, nil)
 		o.verifies("age", "missing 30 a/1")
 		o.verifies("email", `missing "ann" a/1`)
 
@@ -100,9 +100,9 @@ func TestVerifyFindsLostEntriesAndRebuildRepairsThem(t *testing.T) {
 		if x := o.listed("age"); x.State != view.IndexReady || x.Shards != 2 || x.Entries != 3 || len(x.Declared) != 3 {
 			t.Fatalf("%+v", x)
 		}
-		o.Eventually("the duplicate is listed", func() bool { return o.listed("email").State == view.IndexDuplicates })
+		eventually(o.T, "the duplicate is listed", func() bool { return o.listed("email").State == view.IndexDuplicates })
 		o.verifies("email", `duplicate "ann" a/1; duplicate "ann" b/3`)
-		o.Joins("b", clubMember{3, "cy", 31}, nil)
+		o.Joins("b", clubMember{ID: 3, Email: "cy", Age: 31}, nil)
 		o.awaits("email")
 		o.verifies("email", "")
 	})
@@ -117,7 +117,7 @@ func TestRebuildRepairsKeysThatHaveChangedUnnoticed(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		old, next := build("annabel"), build("ann")
 		f := fleettest.Start(t, 1, old)
-		operateClubs(t, old, f.Node(0)).Joins("a", clubMember{1, "annabel", 30}, nil)
+		operateClubs(t, old, f.Node(0)).Joins("a", clubMember{ID: 1, Email: "annabel", Age: 30}, nil)
 		f.Deploy(0, next)
 		o := operateClubs(t, next, f.Node(0))
 		o.awaits("email")
@@ -127,7 +127,7 @@ func TestRebuildRepairsKeysThatHaveChangedUnnoticed(t *testing.T) {
 		if check := o.verifies("email", ""); check.Entries != 1 {
 			t.Fatalf("%+v", check)
 		}
-		o.Joins("b", clubMember{1, "ann", 30}, group.ErrDuplicate)
+		o.Joins("b", clubMember{ID: 1, Email: "ann", Age: 30}, group.ErrDuplicate)
 	})
 }
 
@@ -143,7 +143,7 @@ func TestVerifyIsNotMisledByConcurrentWrites(t *testing.T) {
 			writers.Go(func() {
 				for i := range 100 { // keys come and go, and move between objects
 					object := fmt.Sprint("o", w)
-					_, err := c.Put.Call(o.Ctx, f.Node(w), object, clubMember{i % 2, fmt.Sprint(i % 5), i % 3})
+					_, err := c.Put.Call(o.Ctx, f.Node(w), object, clubMember{ID: i % 2, Email: fmt.Sprint(i % 5), Age: i % 3})
 					if err == nil && i%4 == 0 {
 						_, err = c.ByAge.Including(object).Page(o.Ctx, f.Node(w), "", 1)
 					}
@@ -166,19 +166,19 @@ func TestAnOperatorDropsAnIndexAfterARollback(t *testing.T) {
 		c, old := newClubs().Indexed(), newClubs()
 		f := fleettest.Start(t, 1, c)
 		o := operateClubs(t, c, f.Node(0))
-		o.Joins("a", clubMember{1, "ann", 30}, nil)
+		o.Joins("a", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
 		o.awaits("email", "slug")
 		if err := o.n.DropIndex(o.Ctx, "club", "email"); !errors.Is(err, fleet.ErrRefused) {
 			t.Fatalf("while all nodes declare it: %v", err)
 		}
 		f.Deploy(0, old)
 		o = operateClubs(t, old, f.Node(0))
-		o.Joins("a", clubMember{2, "ann", 30}, group.ErrStateMismatch)
+		o.Joins("a", clubMember{ID: 2, Email: "ann", Age: 30}, group.ErrStateMismatch)
 		if err := o.n.RebuildIndex(o.Ctx, "club", "email", 0); !errors.Is(err, fleet.ErrRefused) {
 			t.Fatalf("a rebuild without the key function: %v", err)
 		}
 		o.Must(errors.Join(o.n.DropIndex(o.Ctx, "club", "email"), o.n.DropIndex(o.Ctx, "club", "slug")))
-		o.Joins("a", clubMember{2, "ann", 30}, nil)
+		o.Joins("a", clubMember{ID: 2, Email: "ann", Age: 30}, nil)
 		if err := o.n.AwaitIndex(o.Ctx, "club", "email"); !errors.Is(err, group.ErrInvalidArgument) {
 			t.Fatalf("a wait for a dropped index: %v", err)
 		}
@@ -226,8 +226,8 @@ func TestTheStatusReportsTroubleWithIndexes(t *testing.T) {
 			return operateClubs(t, c, f.Node(0))
 		}
 		o := deploy(old)
-		o.Joins("a", clubMember{1, "ann", 77}, nil)
-		o.Joins("b", clubMember{1, "ann", 30}, nil)
+		o.Joins("a", clubMember{ID: 1, Email: "ann", Age: 77}, nil)
+		o.Joins("b", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
 		o = deploy(broken, 0)
 		if o.reports("global_index_differs"); o.listed("age").State != view.IndexWaiting || len(o.listed("age").Lacking) != 1 {
 			t.Fatalf("%+v", o.listed("age"))
@@ -240,15 +240,17 @@ func TestTheStatusReportsTroubleWithIndexes(t *testing.T) {
 		if p := o.reports(view.ProblemIndexDuplicates); strings.Contains(fmt.Sprint(p), "ann") {
 			t.Fatalf("it shows the key: %+v", p)
 		}
-		o.Joins("b", clubMember{1, "bob", 30}, nil)
+		o.Joins("b", clubMember{ID: 1, Email: "bob", Age: 30}, nil)
 		o.awaits("email", "age")
 		o.reports()
 
-		o.Joins("b", clubMember{2, "cy", 31}, nil)
+		o.Joins("b", clubMember{ID: 2, Email: "cy", Age: 31}, nil)
 		if n, err := o.n.CancelEffects(o.Ctx, view.EffectFilter{Group: "b"}); n != 1 || err != nil {
 			t.Fatalf("it cancels %d effects, %v", n, err)
 		}
-		o.Eventually("the index has the row although its effect was canceled", func() bool { return o.listed("age").Entries == 3 })
+		eventually(o.T, "the index has the row although its effect was canceled", func() bool {
+			return o.listed("age").Entries == 3
+		})
 		deploy(old, 0, 1).reports("global_index_unknown")
 	})
 }

@@ -27,7 +27,7 @@ func TestARestoreJustAfterTheFirstStartKeepsGlobalIndexes(t *testing.T) {
 			if x := operateClubs(r.T, r.Clubs, fresh.Node).listed("email"); x.State != view.IndexReady || x.Entries != 2 {
 				r.Fatalf("just after the restore: %+v", x)
 			}
-			fresh.Joins("other", clubMember{1, "bob", 0}, group.ErrDuplicate)
+			fresh.Joins("other", clubMember{ID: 1, Email: "bob", Age: 0}, group.ErrDuplicate)
 			fresh.ListsAtOnce("t/a1:1 t/b2:2")
 		}
 	})
@@ -35,7 +35,7 @@ func TestARestoreJustAfterTheFirstStartKeepsGlobalIndexes(t *testing.T) {
 
 func TestFirstStatesJustAfterTheFirstStartCannotShareAKey(t *testing.T) {
 	withClubs(t, 1, func(r lifeRig) {
-		state, err := r.EncodeState(&club{"chess"})
+		state, err := r.EncodeState(&club{Slug: "chess"})
 		r.Must(err)
 		r.Must(r.Node.AddConsensusGroup(r.Ctx, "a", 1, r.Clubs, fleet.WithInitialState(state)))
 		if err := r.Node.AddConsensusGroup(r.Ctx, "b", 1, r.Clubs, fleet.WithInitialState(state)); !errors.Is(err,
@@ -119,7 +119,7 @@ func TestDuplicatesFromBeforeTheIndexCanBeRestored(t *testing.T) {
 
 		r.Owns("cy", "t/b")
 		for _, email := range []string{"ann", "bob", "dee"} {
-			r.Joins("third", clubMember{1, email, 0}, group.ErrDuplicate)
+			r.Joins("third", clubMember{ID: 1, Email: email, Age: 0}, group.ErrDuplicate)
 			if _, _, err := r.ByEmail.Get(r.Ctx, r.Via, email); !errors.Is(err, group.ErrIndexNotReady) {
 				t.Fatalf("the lookup of %s: %v", email, err)
 			}

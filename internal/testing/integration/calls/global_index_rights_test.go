@@ -38,7 +38,7 @@ func TestTokensLimitWhatAnIndexReveals(t *testing.T) {
 		remote, err := client.New(client.Config{Addresses: []string{node.n.AdminAddr()}, Token: "token-of-" + token, CallTimeout: config.CallTimeout})
 		node.Must(err)
 		t.Cleanup(func() { remote.Close() })
-		return clubRig{t, c, t.Context(), remote}
+		return clubRig{T: t, Clubs: c, Ctx: t.Context(), Via: remote}
 	}
 	fails := func(what string, err error, want error) {
 		t.Helper()
@@ -49,8 +49,8 @@ func TestTokensLimitWhatAnIndexReveals(t *testing.T) {
 	tenant, app := as("the-tenant"), as("the-application")
 	node.awaits("email", "age", "slug")
 	for i := range 4 {
-		app.Joins("hidden", clubMember{i, fmt.Sprint("theirs", i), i}, nil)
-		tenant.Joins("r1", clubMember{i, fmt.Sprint("ours", i), i}, nil)
+		app.Joins("hidden", clubMember{ID: i, Email: fmt.Sprint("theirs", i), Age: i}, nil)
+		tenant.Joins("r1", clubMember{ID: i, Email: fmt.Sprint("ours", i), Age: i}, nil)
 	}
 
 	tenant.Must(c.ByAge.CatchUp(tenant.Ctx, tenant.Via))
@@ -71,12 +71,12 @@ func TestTokensLimitWhatAnIndexReveals(t *testing.T) {
 	tenant.Owns("theirs1", "")
 	_, err := c.ByAge.Including("hidden").Page(tenant.Ctx, tenant.Via, "", 1)
 	fails("Including", err, client.ErrForbidden)
-	taken := clubMember{9, "theirs1", 0}
+	taken := clubMember{ID: 9, Email: "theirs1", Age: 0}
 	_, err = c.Put.Call(tenant.Ctx, tenant.Via, "r1", taken)
 	fails("a command", err, group.ErrDuplicate)
 	fails("a transaction", group.Transact(tenant.Ctx, tenant.Via, c.Put.On("r1", taken), c.Leave.On("r2", 1)), group.ErrDuplicate)
 	_, err = group.Atomically(tenant.Ctx, tenant.Via, func(tx group.Caller) (group.None, error) {
-		inside := clubRig{t, c, tenant.Ctx, tx}
+		inside := clubRig{T: t, Clubs: c, Ctx: tenant.Ctx, Via: tx}
 		inside.Owns("ours1", "r1")
 		inside.Owns("theirs1", "")
 		return c.Put.Call(tenant.Ctx, tx, "r1", taken)
@@ -88,8 +88,8 @@ func TestTokensLimitWhatAnIndexReveals(t *testing.T) {
 		if runs++; err != nil || runs > 1 {
 			return group.None{}, err
 		}
-		tenant.Joins("r2", clubMember{1, "late", 50}, nil)
-		return c.Put.Call(tenant.Ctx, tx, "r1", clubMember{0, "ours0", 0})
+		tenant.Joins("r2", clubMember{ID: 1, Email: "late", Age: 50}, nil)
+		return c.Put.Call(tenant.Ctx, tx, "r1", clubMember{ID: 0, Email: "ours0", Age: 0})
 	})
 	if tenant.Must(err); runs != 2 {
 		t.Fatalf("a function whose missing key was taken ran %d times", runs)
@@ -126,20 +126,20 @@ func TestAnUnavailableOwnerStaysUnnamed(t *testing.T) {
 		o := operateClubs(t, c, f.Node(0))
 		o.awaits("email", "age", "slug")
 		o.Must(o.n.AddConsensusGroup(o.Ctx, "hidden", 1, c))
-		o.Joins("hidden", clubMember{1, "theirs", 1}, nil)
-		o.Joins("r1", clubMember{1, "ours", 2}, nil)
+		o.Joins("hidden", clubMember{ID: 1, Email: "theirs", Age: 1}, nil)
+		o.Joins("r1", clubMember{ID: 1, Email: "ours", Age: 2}, nil)
 		o.awaits("age")
 		host := f.Leader("hidden")
 		f.Stop(host)
 		o = operateClubs(t, c, f.Node((host+1)%3))
-		o.Eventually("the shards have leaders", func() bool {
-			_, err := c.Put.Call(o.Ctx, o.n, "r1", clubMember{2, "new", 2})
+		eventually(o.T, "the shards have leaders", func() bool {
+			_, err := c.Put.Call(o.Ctx, o.n, "r1", clubMember{ID: 2, Email: "new", Age: 2})
 			return err == nil
 		})
 		write := func() error {
 			ctx, cancel := context.WithTimeout(o.Ctx, 10*time.Second)
 			defer cancel()
-			_, err := c.Put.Call(ctx, o.n, "r1", clubMember{3, "theirs", 1})
+			_, err := c.Put.Call(ctx, o.n, "r1", clubMember{ID: 3, Email: "theirs", Age: 1})
 			return err
 		}
 		err := write()
@@ -189,7 +189,8 @@ func FuzzInquiry(f *testing.F) {
 	})
 	objects := grouptest.NewFleet(f, c)
 	_, failure := note.Call(f.Context(), objects, "a", "a secret")
-	if _, err := c.Put.Call(f.Context(), objects, "a", clubMember{1, "ann", 30}); errors.Join(failure, err) != nil {
+	if _, err := c.Put.Call(f.Context(), objects, "a", clubMember{ID: 1, Email: "ann", Age: 30}); errors.Join(failure,
+		err) != nil {
 		f.Fatal(failure, err)
 	}
 	places := []globalindex.Place{{Key: []byte("a"), Row: []byte{1}}, {}}

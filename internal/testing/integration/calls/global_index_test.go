@@ -19,23 +19,23 @@ import (
 
 func TestAUniqueKeyHasOneOwnerUntilItsRowIsGone(t *testing.T) {
 	onBothFleets(t, func(r clubRig) {
-		r.Joins("a", clubMember{1, "ann", 30}, nil)
-		r.Joins("a", clubMember{1, "ann", 31}, nil)
-		r.Joins("a", clubMember{2, "ann", 30}, group.ErrDuplicate)
-		r.Joins("b", clubMember{1, "ann", 30}, group.ErrDuplicate)
+		r.Joins("a", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
+		r.Joins("a", clubMember{ID: 1, Email: "ann", Age: 31}, nil)
+		r.Joins("a", clubMember{ID: 2, Email: "ann", Age: 30}, group.ErrDuplicate)
+		r.Joins("b", clubMember{ID: 1, Email: "ann", Age: 30}, group.ErrDuplicate)
 		r.Owns("ann", "a")
 		r.Owns("bob", "")
-		r.Joins("a", clubMember{1, "bob", 30}, nil)
-		r.Joins("b", clubMember{1, "ann", 30}, nil)
+		r.Joins("a", clubMember{ID: 1, Email: "bob", Age: 30}, nil)
+		r.Joins("b", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
 		_, err := r.Leave.Call(r.Ctx, r.Via, "b", 1)
 		r.Must(err)
 		r.Owns("ann", "")
-		r.Joins("c", clubMember{1, "ann", 30}, nil)
+		r.Joins("c", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
 		_, err = r.End.Call(r.Ctx, r.Via, "c")
 		r.Must(err)
 		r.Owns("ann", "")
-		r.Joins("d", clubMember{1, "ann", 30}, nil)
-		r.Joins("d", clubMember{2, strings.Repeat("x", 1000), 30}, group.ErrTableLimit)
+		r.Joins("d", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
+		r.Joins("d", clubMember{ID: 2, Email: strings.Repeat("x", 1000), Age: 30}, group.ErrTableLimit)
 		email, err := r.Random.Call(r.Ctx, r.Via, "d", 3)
 		r.Must(err)
 		r.Owns(email, "d")
@@ -52,7 +52,8 @@ func TestAStateHasAUniqueKey(t *testing.T) {
 				r.Fatalf("%+v: %v", c, err)
 			}
 		}
-		if hit, _, err := r.BySlug.Get(r.Ctx, r.Via, "chess"); hit != (group.Hit[club]{Object: "b", Row: club{"chess"}}) || err != nil {
+		if hit, _, err := r.BySlug.Get(r.Ctx, r.Via,
+			"chess"); hit != (group.Hit[club]{Object: "b", Row: club{Slug: "chess"}}) || err != nil {
 			r.Fatalf("it finds %+v, %v", hit, err)
 		}
 	})
@@ -61,11 +62,11 @@ func TestAStateHasAUniqueKey(t *testing.T) {
 func TestALaggingIndexListsRowsInOrder(t *testing.T) {
 	onBothFleets(t, func(r clubRig) {
 		for i, object := range []string{"a", "b", "c", "a", "b"} {
-			r.Joins(object, clubMember{i, fmt.Sprint(i), 40 - i/2}, nil)
+			r.Joins(object, clubMember{ID: i, Email: fmt.Sprint(i), Age: 40 - i/2}, nil)
 		}
 		r.Lists(r.ByAge.Including("a", "b", "c", "none"), "b4:38 a3:39 c2:39 a0:40 b1:40")
 		r.Lists(r.ByAge.Before(40).Reverse(), "c2:39 a3:39 b4:38")
-		r.Joins("a", clubMember{3, "3", 50}, nil)
+		r.Joins("a", clubMember{ID: 3, Email: "3", Age: 50}, nil)
 		r.Lists(r.ByAge.Only(39), "c2:39") // at once
 		_, err := r.End.Call(r.Ctx, r.Via, "b")
 		r.Must(errors.Join(err, r.ByAge.CatchUp(r.Ctx, r.Via)))
@@ -80,7 +81,7 @@ func TestALaggingIndexListsRowsInOrder(t *testing.T) {
 
 func TestTransactionsKeepAUniqueIndex(t *testing.T) {
 	onBothFleets(t, func(r clubRig) {
-		ann, bob := clubMember{1, "ann", 30}, clubMember{2, "bob", 30}
+		ann, bob := clubMember{ID: 1, Email: "ann", Age: 30}, clubMember{ID: 2, Email: "bob", Age: 30}
 		r.Joins("a", ann, nil)
 		for name, steps := range map[string][]group.Step{
 			"a key that is taken":         {r.Put.On("b", bob), r.Put.On("c", ann)},
@@ -131,7 +132,8 @@ func TestOneOfManyWritersGetsAKey(t *testing.T) {
 			all.Go(func() {
 				for i := range wins {
 					key := (i*7 + w/2) % len(wins)
-					switch _, err := c.Put.Call(ctx, f.Node(w%3), fmt.Sprint("o", w), clubMember{key, fmt.Sprint(key), 0}); {
+					switch _, err := c.Put.Call(ctx, f.Node(w%3), fmt.Sprint("o", w),
+						clubMember{ID: key, Email: fmt.Sprint(key), Age: 0}); {
 					case err == nil:
 						wins[key].Add(1)
 					case !errors.Is(err, group.ErrDuplicate):
@@ -152,14 +154,14 @@ func TestOneOfManyWritersGetsAKey(t *testing.T) {
 func TestTimersAndMessagesKeepAUniqueIndex(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().Indexed()
-		r := clubRig{t, c, patiently(t), fleettest.Start(t, 3, c).Node(0)}
-		r.Joins("a", clubMember{1, "ann", 1}, nil)
+		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: fleettest.Start(t, 3, c).Node(0)}
+		r.Joins("a", clubMember{ID: 1, Email: "ann", Age: 1}, nil)
 		for i, email := range []string{"ann", "bob"} {
-			_, err := c.Invite.Call(r.Ctx, r.Via, "b", clubMember{i, email, 2})
+			_, err := c.Invite.Call(r.Ctx, r.Via, "b", clubMember{ID: i, Email: email, Age: 2})
 			r.Must(err)
 		}
 		for i, email := range []string{"ann", "bob", "cy"} {
-			_, err := c.Later.Call(r.Ctx, r.Via, "c", clubMember{i, email, 3})
+			_, err := c.Later.Call(r.Ctx, r.Via, "c", clubMember{ID: i, Email: email, Age: 3})
 			r.Must(err)
 		}
 		time.Sleep(3 * time.Second)
@@ -181,11 +183,11 @@ func TestAnIndexIsAddedAndDroppedByDeploys(t *testing.T) {
 			for _, n := range nodes {
 				f.Deploy(n, c)
 			}
-			return clubRig{t, c, t.Context(), f.Node(0)}
+			return clubRig{T: t, Clubs: c, Ctx: t.Context(), Via: f.Node(0)}
 		}
 		r := deploy(old)
 		for i, email := range []string{"ann", "bob", "ann"} {
-			r.Joins(fmt.Sprint("o", i), clubMember{i, email, i}, nil)
+			r.Joins(fmt.Sprint("o", i), clubMember{ID: i, Email: email, Age: i}, nil)
 		}
 		r = deploy(next, 0)
 		if _, _, err := next.ByEmail.Get(r.Ctx, r.Via, "bob"); !errors.Is(err, group.ErrIndexNotReady) || !group.IsTemporary(err) {
@@ -194,26 +196,26 @@ func TestAnIndexIsAddedAndDroppedByDeploys(t *testing.T) {
 		r = deploy(next, 1, 2)
 		r.Must(next.ByAge.CatchUp(r.Ctx, r.Via))
 		r.Lists(next.ByAge.GlobalRange, "o00:0 o11:1 o22:2")
-		r.Eventually("the duplicate is found", func() bool {
+		eventually(r.T, "the duplicate is found", func() bool {
 			_, _, err := next.ByEmail.Get(r.Ctx, r.Via, "bob")
 			return errors.Is(err, group.ErrIndexNotReady) && strings.Contains(err.Error(), "duplicate")
 		})
-		r.Joins("o2", clubMember{2, "bob", 2}, group.ErrDuplicate)
-		r.Joins("o2", clubMember{2, "cy", 2}, nil)
+		r.Joins("o2", clubMember{ID: 2, Email: "bob", Age: 2}, group.ErrDuplicate)
+		r.Joins("o2", clubMember{ID: 2, Email: "cy", Age: 2}, nil)
 		r.Must(next.ByEmail.CatchUp(r.Ctx, r.Via))
 		r.Owns("ann", "o0")
 
 		r = deploy(old, 0, 1, 2)
 		for _, object := range []string{"o1", "new"} {
-			r.Joins(object, clubMember{9, "ann", 0}, group.ErrStateMismatch)
+			r.Joins(object, clubMember{ID: 9, Email: "ann", Age: 0}, group.ErrStateMismatch)
 		}
 		last.ByEmail = group.GlobalIndex(last.Members, "email", func(m clubMember) string { return m.Email }).Unique().Dropped()
 		group.GlobalStateIndex(last.Definition, "slug", func(s club) string { return s.Slug }).Unique().Dropped()
 		r = deploy(last, 0, 1, 2)
-		r.Eventually("all shards are removed", func() bool { return len(shardsOf(r, f.Node(0))) == 0 })
+		eventually(r.T, "all shards are removed", func() bool { return len(shardsOf(r, f.Node(0))) == 0 })
 		time.Sleep(time.Second)
 		r = deploy(old, 0, 1, 2)
-		r.Joins("o1", clubMember{9, "ann", 0}, nil)
+		r.Joins("o1", clubMember{ID: 9, Email: "ann", Age: 0}, nil)
 	})
 }
 
@@ -223,17 +225,17 @@ func TestAnIndexFollowsAChangedKeyFunction(t *testing.T) {
 		next.ByEmail = group.GlobalIndex(next.Members, "email", func(m clubMember) string { return strings.ToLower(m.Email) }).Unique()
 		next.BySlug = group.GlobalStateIndex(next.Definition, "slug", func(s club) string { return s.Slug }).Unique().Where(func(s club) bool { return s.Slug != "" })
 		f := fleettest.Start(t, 3, old)
-		clubRig{t, old, t.Context(), f.Node(1)}.Joins("a", clubMember{1, "Ann", 0}, nil)
+		clubRig{T: t, Clubs: old, Ctx: t.Context(), Via: f.Node(1)}.Joins("a", clubMember{ID: 1, Email: "Ann", Age: 0}, nil)
 		f.Deploy(0, next)
-		r := clubRig{t, old, t.Context(), f.Node(1)}
+		r := clubRig{T: t, Clubs: old, Ctx: t.Context(), Via: f.Node(1)}
 		for i := range 6 { // some begin on the canary
-			r.Joins(fmt.Sprint("new", i), clubMember{1, "Ann", 0}, group.ErrDuplicate)
+			r.Joins(fmt.Sprint("new", i), clubMember{ID: 1, Email: "Ann", Age: 0}, group.ErrDuplicate)
 		}
 		f.Deploy(1, next)
 		f.Deploy(2, next)
-		r = clubRig{t, next, patiently(t), f.Node(1)}
+		r = clubRig{T: t, Clubs: next, Ctx: patiently(t), Via: f.Node(1)}
 		r.Must(next.ByEmail.CatchUp(r.Ctx, r.Via))
-		r.Joins("b", clubMember{1, "ANN", 0}, group.ErrDuplicate)
+		r.Joins("b", clubMember{ID: 1, Email: "ANN", Age: 0}, group.ErrDuplicate)
 	})
 }
 
@@ -241,16 +243,16 @@ func TestAnIndexOutlivesAShardAndARemovedObject(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().Indexed()
 		n := fleettest.Start(t, 3, c).Node(0)
-		r := clubRig{t, c, patiently(t), n}
+		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: n}
 		for i := range 20 {
-			r.Joins(fmt.Sprint("o", i%2), clubMember{i, fmt.Sprint(i), 0}, nil)
+			r.Joins(fmt.Sprint("o", i%2), clubMember{ID: i, Email: fmt.Sprint(i), Age: 0}, nil)
 		}
 		r.Must(n.RemoveConsensusGroup(r.Ctx, "o0"))
-		r.Joins("other", clubMember{0, "0", 0}, nil)
+		r.Joins("other", clubMember{ID: 0, Email: "0", Age: 0}, nil)
 		before := shardsOf(r, n)
 		r.Must(n.RemoveConsensusGroup(r.Ctx, before[slices.IndexFunc(before, func(name string) bool { return strings.Contains(name, "/email/") })]))
 		for i := 1; i < 20; i += 2 {
-			r.Joins("other", clubMember{i, fmt.Sprint(i), 0}, group.ErrDuplicate)
+			r.Joins("other", clubMember{ID: i, Email: fmt.Sprint(i), Age: 0}, group.ErrDuplicate)
 		}
 		r.Must(c.ByEmail.CatchUp(r.Ctx, n))
 		r.Owns("7", "o1")
@@ -264,19 +266,19 @@ func TestBuildingAnIndexLeavesNothingInMemory(t *testing.T) {
 		c := newClubs().Indexed()
 		config := fleet.Config{Types: []group.Type{c}, Defaults: group.Config{SleepAfter: 10 * time.Second, UnloadAfter: 10 * time.Second}}
 		f := fleettest.StartWith(t, config, config, config)
-		r := clubRig{t, c, t.Context(), f.Node(0)}
+		r := clubRig{T: t, Clubs: c, Ctx: t.Context(), Via: f.Node(0)}
 		const objects, shards = 40, 12
 		for i := range objects {
-			r.Joins(fmt.Sprint("o", i), clubMember{i, fmt.Sprint(i), i}, nil)
+			r.Joins(fmt.Sprint("o", i), clubMember{ID: i, Email: fmt.Sprint(i), Age: i}, nil)
 		}
 		atMost := func(loaded int) bool {
 			// With the catalog.
 			return !slices.ContainsFunc(f.Nodes(), func(n *fleet.Node) bool { return testbed.MembersInMemory(n) > 1+loaded })
 		}
-		r.Eventually("the objects are unloaded", func() bool { return atMost(shards) })
+		eventually(r.T, "the objects are unloaded", func() bool { return atMost(shards) })
 		before := shardsOf(r, f.Node(0))
 		r.Must(f.Node(0).RebuildIndex(r.Ctx, "club", "email", 4))
-		r.Eventually("the old shards are gone", func() bool {
+		eventually(r.T, "the old shards are gone", func() bool {
 			now := shardsOf(r, f.Node(0))
 			return len(now) == shards && !slices.Equal(now, before)
 		})
@@ -301,9 +303,9 @@ func TestANodeThatOnlyCallsReadsAnIndex(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer front.Close()
-	r := clubRig{t, c, patiently(t), front}
+	r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: front}
 	r.Must(errors.Join(c.ByEmail.CatchUp(r.Ctx, front), c.ByAge.CatchUp(r.Ctx, front)))
-	r.Joins("a", clubMember{1, "ann", 30}, nil)
+	r.Joins("a", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
 	r.Owns("ann", "a")
 	r.Lists(c.ByAge.Including("a"), "a1:30")
 }
@@ -314,9 +316,9 @@ func TestFunctionsDoNotSkewOnMissingKeys(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs().Indexed()
 		f := fleettest.Start(t, 3, c)
-		r := clubRig{t, c, patiently(t), f.Node(0)}
-		r.Joins("o0", clubMember{-1, "first", 0}, nil)
-		r.Joins("o1", clubMember{-1, "second", 0}, nil)
+		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: f.Node(0)}
+		r.Joins("o0", clubMember{ID: -1, Email: "first", Age: 0}, nil)
+		r.Joins("o1", clubMember{ID: -1, Email: "second", Age: 0}, nil)
 		for round := range 20 {
 			var wins atomic.Int32
 			var all sync.WaitGroup
@@ -326,7 +328,8 @@ func TestFunctionsDoNotSkewOnMissingKeys(t *testing.T) {
 						if _, found, err := c.ByEmail.Get(r.Ctx, tx, fmt.Sprint(round, 1-side)); found || err != nil {
 							return false, err
 						}
-						_, err := c.Put.Call(r.Ctx, tx, fmt.Sprint("o", side), clubMember{round, fmt.Sprint(round, side), 0})
+						_, err := c.Put.Call(r.Ctx, tx, fmt.Sprint("o", side),
+							clubMember{ID: round, Email: fmt.Sprint(round, side), Age: 0})
 						return true, err
 					})
 					if err != nil {
@@ -354,8 +357,8 @@ func TestAUniqueIndexStaysThroughAMigrationAndARollback(t *testing.T) {
 		group.MigrateRows(lagging.Members, 1, func(m clubMember) (clubMember, error) { m.Age++; return m, nil })
 		group.GlobalIndex(lagging.Members, "email", email)
 		f := fleettest.Start(t, 3, first)
-		r := clubRig{t, first, t.Context(), f.Node(0)}
-		r.Joins("a", clubMember{1, "ann", 30}, nil)
+		r := clubRig{T: t, Clubs: first, Ctx: t.Context(), Via: f.Node(0)}
+		r.Joins("a", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
 		before := shardsOf(r, f.Node(0))
 		deploy := func(c *clubs) {
 			for n := range 3 {
@@ -369,10 +372,10 @@ func TestAUniqueIndexStaysThroughAMigrationAndARollback(t *testing.T) {
 		deploy(migrated)
 		r.Owns("ann", "a")
 		deploy(lagging)
-		r.Joins("b", clubMember{1, "ann", 30}, group.ErrStateMismatch)
+		r.Joins("b", clubMember{ID: 1, Email: "ann", Age: 30}, group.ErrStateMismatch)
 		r.Must(f.Node(0).DropIndex(r.Ctx, "club", "email"))
 		time.Sleep(time.Second)
-		r.Joins("b", clubMember{1, "ann", 30}, nil)
+		r.Joins("b", clubMember{ID: 1, Email: "ann", Age: 30}, nil)
 	})
 }
 
@@ -380,12 +383,12 @@ func TestDeletingOversizedRowsLetsAnIndexBeBuilt(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		old, next := newClubs(), newClubs().Indexed()
 		f := fleettest.Start(t, 1, old)
-		r := clubRig{t, old, t.Context(), f.Node(0)}
+		r := clubRig{T: t, Clubs: old, Ctx: t.Context(), Via: f.Node(0)}
 		for i := range 20 {
-			r.Joins("a", clubMember{i, fmt.Sprint(i, strings.Repeat("x", 66_000)), 0}, nil)
+			r.Joins("a", clubMember{ID: i, Email: fmt.Sprint(i, strings.Repeat("x", 66_000)), Age: 0}, nil)
 		}
 		f.Deploy(0, next)
-		r = clubRig{t, next, patiently(t), f.Node(0)}
+		r = clubRig{T: t, Clubs: next, Ctx: patiently(t), Via: f.Node(0)}
 		r.Must(next.ByAge.CatchUp(r.Ctx, r.Via))
 		for i := range 20 {
 			_, err := next.Leave.Call(r.Ctx, r.Via, "a", i)

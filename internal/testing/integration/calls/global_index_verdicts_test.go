@@ -26,12 +26,12 @@ func TestAnOldRefusalDoesNotFailALaterCommand(t *testing.T) {
 			nodes = append(nodes, activate(t, cfg.Name, cfg))
 		}
 		awaitVoters(t, nodes)
-		r := clubRig{t, c, patiently(t), nodes[0]}
-		r.Joins("taker", clubMember{1, "first", 0}, nil)
+		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: nodes[0]}
+		r.Joins("taker", clubMember{ID: 1, Email: "first", Age: 0}, nil)
 		r.Must(c.ByEmail.CatchUp(r.Ctx, r.Via))
 		refused := 0
 		for round := range 6 { // the key's shard must not be led by the owner's node, whose answers are held back
-			owner, m := 1+round%2, clubMember{2 + round, fmt.Sprint("key", round/2), 0}
+			owner, m := 1+round%2, clubMember{ID: 2 + round, Email: fmt.Sprint("key", round/2), Age: 0}
 			if _, err := c.Leave.Call(r.Ctx, r.Via, "taker", m.ID-1); err != nil {
 				t.Fatal(err)
 			}

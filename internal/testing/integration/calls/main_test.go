@@ -51,7 +51,7 @@ var (
 	noErrors     = testbed.NoErrors
 	onBothFleets = testbed.OnBothFleets
 	openNode     = testbed.OpenNode
-	patiently    = testbed.Patiently
+	patiently    = testbed.WithTime
 	problemOf    = testbed.ProblemOf
 	restored     = testbed.Restored
 	rewind       = testbed.Rewind

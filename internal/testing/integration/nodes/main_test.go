@@ -43,7 +43,7 @@ var (
 	noErrors     = testbed.NoErrors
 	open         = testbed.Open
 	openNode     = testbed.OpenNode
-	patiently    = testbed.Patiently
+	patiently    = testbed.WithTime
 	problemOf    = testbed.ProblemOf
 	restored     = testbed.Restored
 	skipWaits    = testbed.SkipWaits

@@ -20,7 +20,7 @@ func TestRowsAreFoundByKeyAndByIndex(t *testing.T) {
 		c := newClubs()
 		group.Index(c.Members, "email", func(m clubMember) string { return m.Email })
 		node := fleettest.Start(t, 3, c).Node(0)
-		r := clubRig{t, c, patiently(t), node}
+		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: node}
 		for id, email := range []string{"bob", "ann", "anna", "ann", "bob", "ann"} {
 			r.Joins("a", clubMember{ID: id, Email: email}, nil)
 		}
@@ -104,7 +104,7 @@ func TestGroupsAreListedWithTheirLoadAndSortedByIt(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		c := newClubs()
 		node := fleettest.Start(t, 4, c).Node(0)
-		r := clubRig{t, c, t.Context(), node}
+		r := clubRig{T: t, Clubs: c, Ctx: t.Context(), Via: node}
 		for name, bytes := range map[string]int{"eu/a": 20_000, "eu/b": 90_000, "eu/c": 50_000, "us/a": 200_000} {
 			r.Joins(name, clubMember{Email: strings.Repeat("x", bytes)}, nil)
 		}

@@ -47,7 +47,7 @@ var (
 	newTenant     = testbed.NewTenant
 	noErrors      = testbed.NoErrors
 	open          = testbed.Open
-	patiently     = testbed.Patiently
+	patiently     = testbed.WithTime
 	restored      = testbed.Restored
 	rewind        = testbed.Rewind
 	skipWaits     = testbed.SkipWaits
