@@ -96,7 +96,8 @@ func (r *platformRun) checkQuorums(in *instance, timedOut bool) {
 	g := r.dependent(in.node, func(other *node) bool { return other.up })
 	switch {
 	case g == nil:
-	case r.hinderedAt >= in.stop.began || timedOut && r.now-in.stop.began < int64(drainLimit):
+	case r.hindered(), // a node without room may exit before the next periodic look
+		r.hinderedAt >= in.stop.began || timedOut && r.now-in.stop.began < int64(drainLimit):
 		r.result.Counts["quorums lost for lack of time or room"]++ // the platform limits the attempts for each machine
 	default:
 		r.violate(Drains, "node %d stops, and takes the quorum of %s%s\n%s",
