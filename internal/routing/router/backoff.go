@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
@@ -46,6 +47,16 @@ type backoff struct {
 	// unreachable says that no member was reached on that node, see also Relay. To try costs little, so it is still asked where it is known to lead.
 	unreachable bool
 	probe       *probe // of that node, since it has not answered; may be nil
+	past        int    // the rounds that went to earlier lives of the group
+}
+
+// level returns how long to pause after a round, as the tries of Router.Backoff. The pauses start over with each life
+// of a group: that it has ended is an answer, and no sign of trouble.
+func (b *backoff) level(rounds int, err error) int {
+	if errors.Is(err, protocol.ErrEnded) {
+		b.past = rounds
+	}
+	return rounds - b.past
 }
 
 // first reports whether no attempt of the call has failed yet.

@@ -340,7 +340,7 @@ func (c *commandCall) establish(ctx context.Context, s *sessionclient.Client, g 
 // pause waits before the next round.
 func (c *commandCall) pause(ctx context.Context, err error) error {
 	c.rounds++
-	err = c.router.Backoff(ctx, c.rounds, err)
+	err = c.router.Backoff(ctx, c.backoff.level(c.rounds, err), err)
 	c.resumed = c.router.Exec.Now()
 	return err
 }

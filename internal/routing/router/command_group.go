@@ -70,7 +70,7 @@ func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, er
 	defer cancel()
 	c.created, err = c.router.Groups.Create(ctx, c.name, o.Type, o.OnDemand)
 	if !errors.Is(err, retryable.ErrLocked) { // while a rewind holds up the creation, the pauses grow
-		c.rounds = 0
+		c.rounds, c.backoff.past = 0, 0
 	}
 	c.resumed = c.router.Exec.Now()
 	return err
@@ -90,6 +90,9 @@ func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeNa
 		}
 	}
 	c.created, err = c.router.Groups.Revive(ctx, c.name, typeName, o)
+	if err == nil {
+		c.backoff.past = c.rounds
+	}
 	c.resumed = c.router.Exec.Now()
 	return err
 }

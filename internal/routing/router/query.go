@@ -93,7 +93,7 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 		if r.Exec.Now().After(deadline) {
 			return nil, fmt.Errorf("%w; last: %w", context.DeadlineExceeded, noLeader(name, err))
 		}
-		if e := r.Backoff(ctx, rounds, err); e != nil {
+		if e := r.Backoff(ctx, avoid.level(rounds, err), err); e != nil {
 			return nil, fmt.Errorf("%w; last: %w", e, noLeader(name, err))
 		}
 	}

@@ -43,7 +43,7 @@ func (r *Router) atLeader(ctx context.Context, name string, find func(context.Co
 		if !Retriable(err) {
 			return err
 		}
-		if e := r.Backoff(ctx, tries, err); e != nil {
+		if e := r.Backoff(ctx, avoid.level(tries, err), err); e != nil {
 			return fmt.Errorf("%w; last: %w", e, noLeader(name, err))
 		}
 	}

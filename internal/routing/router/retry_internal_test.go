@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
@@ -72,5 +74,16 @@ func TestCallsPauseBetweenLookups(t *testing.T) {
 				t.Errorf("%s: %d lookups in ten seconds, then %v", name, others.asked, err)
 			}
 		})
+	}
+}
+
+func TestPausesStartOverWhenAGroupHasEnded(t *testing.T) {
+	var b backoff
+	var levels []int
+	for round, err := range []error{rpc.ErrNoAnswer, rpc.ErrNoAnswer, protocol.ErrEnded, rpc.ErrNoAnswer} {
+		levels = append(levels, b.level(round+1, err))
+	}
+	if want := []int{1, 2, 0, 1}; !slices.Equal(levels, want) {
+		t.Errorf("the levels are %v, want %v", levels, want)
 	}
 }

@@ -55,6 +55,7 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 		779:       "",        // commands that must step aside keep taking keys from the winner
 		752678468: "",        // the object that was called last is checked first, and loses its record
 		881100024: "",        // an object is locked while a transaction asks whether it is absent
+		991100136: "",        // a command pauses ever longer while others keep ending its object
 	} {
 		if f := functions.NewProgress(sim.Functions(nil), theme).Try(seed); !f.Passing() {
 			t.Error(f)
