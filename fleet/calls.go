@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/node/metrics"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
@@ -68,12 +69,13 @@ func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...gro
 	if err != nil {
 		return nil, err
 	}
-	if globalindex.IsRead(name, query) {
+	q := typedef.ReadQuery(query)
+	if globalindex.IsRead(name, q) {
 		result, err := n.indexes.Answer(ctx, query)
 		n.metrics.Query.Observe(n.leave(&place, began, err), err)
 		return result, err
 	}
-	result, err := n.router.Query(ctx, began, name, query, opts...)
+	result, err := n.router.QueryDecoded(ctx, began, name, q, opts...)
 	n.metrics.Query.Observe(n.leave(&place, began, err), err)
 	n.outcomes.Count(name, began, err)
 	n.countReader(name, opts, err)

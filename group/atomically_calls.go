@@ -58,10 +58,10 @@ func (t *transaction) Watch(_ context.Context, group string, _ []byte, _ ...Call
 }
 
 func (t *transaction) call(ctx context.Context, op, group string, body []byte, o calloption.Options) ([]byte, error) {
-	switch {
-	case globalindex.IsRead(group, body):
+	switch q := typedef.ReadQuery(body); {
+	case globalindex.IsRead(group, q):
 		return nil, misuse(op, group, "to use a global index in a transaction, pass tx itself, and no Caller that wraps it")
-	case typedef.IsTrial(body):
+	case q.Kind == typedef.TrialQuery:
 		return nil, misuse("transaction", group, "to nest a transaction, pass tx itself to group.Atomically, and no Caller that wraps it")
 	case o.Type == "":
 		return nil, misuse(op, group, "a transaction can call only the operations of a type")

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -155,7 +156,7 @@ func TestAFunctionCannotRunTheCommandsOfTheFleet(t *testing.T) {
 type renamer struct{ group.Caller }
 
 func (r renamer) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
-	trial, _ := typedef.ReadTrial(query)
+	trial := *cmp.Or(typedef.ReadQuery(query).Trial, new(typedef.Trial))
 	trial.Steps.SetToken("admin")
 	return r.Caller.Query(ctx, name, trial.Query(), append(opts, calloption.WithToken("admin"))...)
 }

@@ -175,11 +175,12 @@ func (f *Fleet) Query(ctx context.Context, name string, query []byte, opts ...gr
 
 // query is Query for a caller that holds the lock.
 func (f *Fleet) query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
-	if globalindex.IsRead(name, query) {
+	q := typedef.ReadQuery(query)
+	if globalindex.IsRead(name, q) {
 		return answerRead(f.all(), query)
 	}
 	o := calloption.Resolve(opts)
-	if g := f.groups[name]; g != nil && g.typ.TypeName() == o.Type && typedef.IsTrial(query) {
+	if g := f.groups[name]; g != nil && g.typ.TypeName() == o.Type && q.Kind == typedef.TrialQuery {
 		return g.Query(ctx, name, query, opts...) // it may have ended, and still know a key
 	}
 	g, err := f.find("query", name, o, nil)

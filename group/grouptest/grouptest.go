@@ -281,7 +281,8 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 	if err := refuseNested("query", name); err != nil {
 		return nil, err
 	}
-	if globalindex.IsRead(name, query) {
+	q := typedef.ReadQuery(query)
+	if globalindex.IsRead(name, q) {
 		return answerRead([]*Group{g}, query)
 	}
 	g.mu.Lock()
@@ -289,8 +290,8 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 	o, err := calloption.Resolve(opts), g.refuse(ctx, "query", name, query, opts)
 	if o.AsOf != 0 && (err == nil || errors.Is(err, group.ErrNoGroup)) {
 		return g.askPast(name, query, &o)
-	} else if t, tried := typedef.ReadTrial(query); tried && (err == nil || errors.Is(err, group.ErrNoGroup)) {
-		return g.try(name, t, &o)
+	} else if q.Trial != nil && (err == nil || errors.Is(err, group.ErrNoGroup)) {
+		return g.try(name, *q.Trial, &o)
 	} else if err != nil {
 		return nil, err
 	}
@@ -364,7 +365,7 @@ func answer(op, name string, encoded []byte) ([]byte, error) {
 // name remembers what runs, for messages.
 func (g *Group) name(kind string, b []byte) {
 	g.operation = ""
-	b, _ = typedef.CutAsOf(b)
+	b = typedef.ReadQuery(b).Timeless()
 	if len(b) > 0 && int(b[0]) < len(b) {
 		operation := string(b[1 : 1+b[0]])
 		if slices.ContainsFunc(group.Operations(g.typ), func(o group.OperationInfo) bool { return o.Name == operation }) {

@@ -1,8 +1,6 @@
 package globalindex
 
 import (
-	"bytes"
-
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
@@ -99,42 +97,13 @@ var (
 	BatchFormat   = typedef.NewFormat[Batch]()
 )
 
-// inquiryHead begins the query of an Inquiry, like the name of an operation.
-var inquiryHead = append([]byte{byte(len(Reserved))}, Reserved...)
-
-// The byte after inquiryHead says for whom an inquiry is made.
-const (
-	forCaller byte = iota
-	forUpkeep
-	forWriter // see Probe.Passes
-)
-
 // Query returns the inquiry as a query.
 func (q Inquiry) Query() []byte {
-	purpose := forUpkeep
+	purpose := typedef.ForUpkeep
 	if q.Probe != nil && q.Probe.Rows {
-		purpose = forCaller
+		purpose = typedef.ForCaller
 	} else if q.Probe != nil && q.Probe.Passes {
-		purpose = forWriter
+		purpose = typedef.ForWriter
 	}
-	return InquiryFormat.Append(append(append(make([]byte, 0, 192), inquiryHead...), purpose), q)
-}
-
-// CutInquiry returns the encoded Inquiry in a query, and whether it is one.
-func CutInquiry(query []byte) ([]byte, bool) {
-	rest, is := bytes.CutPrefix(query, inquiryHead)
-	return rest[min(1, len(rest)):], is
-}
-
-// IsInquiry reports whether a query is one.
-func IsInquiry(query []byte) bool { return bytes.HasPrefix(query, inquiryHead) }
-
-// IsUpkeep reports whether a query is an inquiry that reads no rows for a caller. Such a query does not count as a use of its object.
-func IsUpkeep(query []byte) bool {
-	return len(query) > len(inquiryHead) && query[len(inquiryHead)] == forUpkeep && IsInquiry(query)
-}
-
-// PassesLocks reports whether a query is a probe that Passes. It does not count as a use of its object either.
-func PassesLocks(query []byte) bool {
-	return len(query) > len(inquiryHead) && query[len(inquiryHead)] == forWriter && IsInquiry(query)
+	return InquiryFormat.Append(typedef.BeginInquiry(purpose), q)
 }

@@ -106,22 +106,22 @@ var (
 	MissesFormat = typedef.NewFormat[[]Read]()
 )
 
-// readHead begins the query of a Read. No operation has an empty name.
-const readHead = "\x00raftfleet index\x00"
-
 // Query returns the read as a query.
 func (r *Read) Query() []byte {
-	return readFormat.Append(append(make([]byte, 0, 192), readHead...), *r)
+	return readFormat.Append(typedef.BeginIndexRead(), *r)
 }
 
 // IsRead reports whether a query to a group claims to be a Read.
-func IsRead(group string, query []byte) bool {
-	return group == Reserved && bytes.HasPrefix(query, []byte(readHead))
+func IsRead(group string, query typedef.Query) bool {
+	return group == Reserved && query.Kind == typedef.IndexReadQuery
 }
 
 // DecodeRead reads what Read.Query returned.
 func DecodeRead(query []byte) (*Read, error) {
-	r, err := readFormat.Decode(bytes.TrimPrefix(query, []byte(readHead)))
+	if q := typedef.ReadQuery(query); q.Kind == typedef.IndexReadQuery {
+		query = q.IndexRead()
+	}
+	r, err := readFormat.Decode(query)
 	if err != nil {
 		return nil, fmt.Errorf("%w: this is not a read of a global index", tables.ErrInvalid)
 	}

@@ -1,7 +1,6 @@
 package typedef
 
 import (
-	"bytes"
 	"encoding/binary"
 	"time"
 )
@@ -202,34 +201,17 @@ var (
 	TrialAnswerFormat = NewFormat[TrialAnswer]()
 )
 
-// trialHead begins the query that carries a Trial. No operation has an empty name.
-const trialHead = "\x00raftfleet trial\x00"
-
-// Query returns the trial as a query.
-func (t Trial) Query() []byte {
-	return trialFormat.Append(append(make([]byte, 0, 64+96*len(t.Steps)), trialHead...), t)
-}
-
-// IsTrial reports whether a query claims to be a Trial.
-func IsTrial(query []byte) bool {
-	return len(query) > 0 && query[0] == 0 && bytes.HasPrefix(query, []byte(trialHead))
-}
-
-// ReadTrial reads what Trial.Query returned. It returns false for anything else, or for a trial that no transaction function makes.
-func ReadTrial(query []byte) (Trial, bool) {
-	if !IsTrial(query) {
-		return Trial{}, false
-	}
-	t, err := trialFormat.Decode(query[len(trialHead):])
-	if err != nil || t.Mode > LookUp || t.Short && (t.Mode != Try || len(t.Steps) != 1) || len(t.Steps) > MaxSteps {
-		return Trial{}, false
+// isValid reports whether a transaction function could have made the trial.
+func (t *Trial) isValid() bool {
+	if t.Mode > LookUp || t.Short && (t.Mode != Try || len(t.Steps) != 1) || len(t.Steps) > MaxSteps {
+		return false
 	}
 	for _, s := range t.Steps {
 		if s.Role != Succeeded && s.Role != Rejected || s.isInternal() {
-			return Trial{}, false
+			return false
 		}
 	}
-	return t, t.Mode != Try || len(t.Steps) > 0 && t.Steps[len(t.Steps)-1].Role == Succeeded
+	return t.Mode != Try || len(t.Steps) > 0 && t.Steps[len(t.Steps)-1].Role == Succeeded
 }
 
 // isInternal reports whether the body is one of the fleet's own, such as Discard. No function may send that, whatever type its step claims.

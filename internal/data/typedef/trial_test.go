@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func FuzzReadTrial(f *testing.F) {
+func FuzzreadTrial(f *testing.F) {
 	add := Step{Group: "a", Type: "t", Body: []byte("\x03add\x01"), Role: Succeeded, Seen: []byte{1}}
 	for _, c := range []struct {
 		Trial
@@ -21,17 +21,17 @@ func FuzzReadTrial(f *testing.F) {
 		{Trial{Steps: Steps{{Role: Succeeded, Body: []byte(Discard)}}}, ""},
 		{Trial{Steps: slices.Repeat(Steps{{Role: Succeeded}}, MaxSteps+1)}, ""},
 	} {
-		if got, ok := ReadTrial(c.Query()); ok != (c.operation != "") || ok && got.Operation() != c.operation {
+		if got, ok := readTrial(c.Query()); ok != (c.operation != "") || ok && got.Operation() != c.operation {
 			f.Errorf("a trial of mode %d with %d steps is read: %v, want %q", c.Mode, len(c.Steps), ok, c.operation)
 		}
 		f.Add(c.Query())
 	}
 	f.Fuzz(func(t *testing.T, query []byte) {
-		trial, ok := ReadTrial(query)
+		trial, ok := readTrial(query)
 		if !ok {
 			return
 		}
-		if again, ok := ReadTrial(trial.Query()); !ok || !bytes.Equal(again.Query(), trial.Query()) || again.Operation() != trial.Operation() {
+		if again, ok := readTrial(trial.Query()); !ok || !bytes.Equal(again.Query(), trial.Query()) || again.Operation() != trial.Operation() {
 			t.Errorf("%+v became %+v", trial, again)
 		}
 		for _, s := range trial.Steps {
@@ -89,4 +89,9 @@ func FuzzRolesOfSteps(f *testing.F) {
 			}
 		}
 	})
+}
+
+func readTrial(query []byte) (*Trial, bool) {
+	t := ReadQuery(query).Trial
+	return t, t != nil
 }

@@ -147,10 +147,4 @@ func Attached(s *Slot) *Command { return &s.command }
 const Discard = "\x00discard"
 
 // Operation returns the name of the operation in a command or query, "" if there is none.
-func Operation(command []byte) string {
-	command, _ = CutAsOf(command)
-	if len(command) == 0 || int(command[0]) >= len(command) {
-		return ""
-	}
-	return string(command[1 : 1+int(command[0])])
-}
+func Operation(command []byte) string { return string(OperationBytes(command)) }

@@ -102,8 +102,8 @@ func optionsOf(q *callstream.Request) group.CallOption {
 
 // accept checks a request, and completes its options from this node's definition of the type.
 func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi.Rights) *callstream.Failure {
-	o := &q.Options
-	if q.Verb == callstream.Query && globalindex.IsRead(q.Name, q.Body) {
+	o, query := &q.Options, typedef.ReadQuery(q.Body)
+	if q.Verb == callstream.Query && globalindex.IsRead(q.Name, query) {
 		return acceptRead(q, rights)
 	}
 	switch err := rights.AllowName(q.Name); {
@@ -127,15 +127,15 @@ func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi
 			return n.failure(q, notSent(err))
 		}
 	}
-	if t, ok := typedef.ReadTrial(q.Body); ok && q.Verb == callstream.Query {
-		return n.acceptTrial(q, t, rights)
+	if query.Trial != nil && q.Verb == callstream.Query {
+		return n.acceptTrial(q, *query.Trial, rights)
 	}
-	if globalindex.IsInquiry(q.Body) { // the probe of a transaction function is a step
+	if query.Kind == typedef.InquiryQuery { // the probe of a transaction function is a step
 		return invalidCall("only nodes may ask an object about its global indexes")
 	}
 	body := q.Body
 	if q.Verb != callstream.Command {
-		body, _ = typedef.CutAsOf(body) // the router refuses a watch of the past
+		body = query.Timeless() // the router refuses a watch of the past
 	}
 	return n.acceptStep(typedef.Step{Group: q.Name, Type: o.Type, Body: body}, rights)
 }

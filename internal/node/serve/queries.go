@@ -26,7 +26,7 @@ type routedQueries struct {
 
 type queryJob struct {
 	group  ident.GroupID
-	query  []byte
+	query  typedef.Query
 	caller cancellation.Caller
 	grant  engine.ReadGrant
 	reply  func([]byte)
@@ -102,13 +102,13 @@ func answerUnlessLeft(body []byte, err error) []byte {
 }
 
 // ask accepts a query from another node.
-func (q *routedQueries) ask(g ident.GroupID, caller cancellation.Caller, query []byte, reply func([]byte)) {
+func (q *routedQueries) ask(g ident.GroupID, caller cancellation.Caller, query typedef.Query, reply func([]byte)) {
 	if q.server.Exec.Context().Err() != nil {
 		reply(rpc.AnswerFor(engine.ErrStopped))
 		return
 	}
 	j := &queryJob{group: g, query: query, caller: caller, reply: reply}
-	if typedef.IsTrial(query) {
+	if query.Kind == typedef.TrialQuery {
 		done := func(result []byte, err error) { reply(answerUnlessLeft(protocol.EncodeQueryResult(result, err))) }
 		q.server.Calls.Try(g, query, j.caller.Left, timing.TraceOf(caller.Context), done)
 		return

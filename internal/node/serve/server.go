@@ -21,6 +21,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/scrub"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
@@ -157,7 +158,7 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 			return err
 		}
 		ctx, reply := s.Router.TraceQuery(g, caller, reply)
-		s.queries.ask(g, s.queries.caller(ctx, from, ticket), query, reply)
+		s.queries.ask(g, s.queries.caller(ctx, from, ticket), typedef.ReadQuery(query), reply)
 	case rpc.OpWatch, rpc.OpTicketWatch:
 		g, ticket, known, query, err := rpc.DecodeWatch(b)
 		if err != nil {

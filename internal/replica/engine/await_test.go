@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 )
 
@@ -87,7 +88,7 @@ func TestNobodyReadsHalfACommand(t *testing.T) {
 	defer close(let)
 	h.Calls.Propose(g1, Proposal{}, func([]byte, error) {})
 	<-held // the event loop cannot stop the member yet
-	if b, err := h.Calls.QueryLocal(t.Context(), g1, nil); err == nil {
+	if b, err := h.Calls.QueryLocal(t.Context(), g1, typedef.Query{}); err == nil {
 		t.Errorf("a query was answered from the state that a panic left: %v", b)
 	}
 }

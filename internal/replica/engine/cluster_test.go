@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -435,7 +436,7 @@ func (c *cluster) local(id ident.NodeID, g ident.GroupID) uint64 {
 	if h == nil {
 		return 0
 	}
-	b, err := h.Calls.QueryLocal(c.t.Context(), g, nil)
+	b, err := h.Calls.QueryLocal(c.t.Context(), g, typedef.Query{})
 	if err != nil || len(b) != 8 {
 		return 0
 	}
@@ -489,7 +490,7 @@ func (h *Calls) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, e
 		if err != nil {
 			return nil, err
 		}
-		result, _, err := h.QueryGranted(h.AfterGrant(ctx, &grant), &grant, q)
+		result, _, err := h.QueryGranted(h.AfterGrant(ctx, &grant), &grant, typedef.ReadQuery(q))
 		if h.Holds(ctx, grant) {
 			return result, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A member that could not start has no core. All calls and messages for it are refused, and nothing ends the process or
@@ -42,7 +43,7 @@ func TestHazard49_MemberThatCouldNotStartHarmsNobody(t *testing.T) {
 		"a session":         func(done func(error)) { h.Calls.Register(g1, func(_ uint64, err error) { done(err) }) },
 		"a configuration":   func(done func(error)) { h.Calls.Configure(g1, quick, done) },
 		"a read":            func(done func(error)) { h.Calls.Grant(g1, func(_ ReadGrant, err error) { done(err) }) },
-		"a query":           func(done func(error)) { _, err := h.Calls.QueryLocal(ctx, g1, nil); done(err) },
+		"a query":           func(done func(error)) { _, err := h.Calls.QueryLocal(ctx, g1, typedef.Query{}); done(err) },
 		"an index":          func(done func(error)) { done(h.Calls.AwaitApplied(ctx, g1, 5)) },
 		"a change":          func(done func(error)) { h.Lifecycle.Change(g1, consensus.Change{}, 0, done) },
 		"a transfer":        func(done func(error)) { h.Lifecycle.Transfer(g1, 8, done) },

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -82,7 +83,7 @@ func (o *sleepyObject) growTails(name string) {
 
 func (o *sleepyObject) wantLocal(id ident.NodeID) {
 	o.t.Helper()
-	b, err := o.host(id).Calls.QueryLocal(o.t.Context(), g1, behavingCommand("get").Body)
+	b, err := o.host(id).Calls.QueryLocal(o.t.Context(), g1, typedef.ReadQuery(behavingCommand("get").Body))
 	if err != nil || int(b[0]) != o.sum {
 		o.t.Fatalf("node %d has %v, %v, want %d", id, b, err, o.sum)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
@@ -41,7 +42,7 @@ func TestAHookThatHangsHoldsUpItsGroupOnly(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for g := range ident.GroupID(groups) {
-		if b, err := h.Calls.QueryLocal(ctx, g1+g, nil); err != nil || asNumber(b)%13 != 1 {
+		if b, err := h.Calls.QueryLocal(ctx, g1+g, typedef.Query{}); err != nil || asNumber(b)%13 != 1 {
 			t.Errorf("group %s: a local query: %d, %v", g1+g, asNumber(b), err)
 		}
 		if _, err := h.Directory.Status(ctx, g1+g); err != nil {
@@ -64,7 +65,7 @@ func TestALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
 	<-held
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { _, err := c.host(1).Calls.QueryLocal(ctx, g1, nil); ended <- err }()
+	go func() { _, err := c.host(1).Calls.QueryLocal(ctx, g1, typedef.Query{}); ended <- err }()
 	if _, err := c.host(1).Directory.Status(ctx, g1); err != nil {
 		t.Errorf("the status waits for nothing: %v", err)
 	}
@@ -75,14 +76,14 @@ func TestALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
 	// Abandoned queries leave a limited number of goroutines, even if the command never ends.
 	var err error
 	for range 2 * applier.MaxReaders {
-		_, err = c.host(1).Calls.QueryLocal(ctx, g1, nil)
+		_, err = c.host(1).Calls.QueryLocal(ctx, g1, typedef.Query{})
 	}
 	if !errors.Is(err, group.ErrOverloaded) {
 		t.Errorf("after %d queries: %v", 2*applier.MaxReaders, err)
 	}
 	close(goOn)
 	c.eventually("the worker has gone on", func() bool { return m.applier.Read(func(*rsm.State) error { return nil }) == nil })
-	if _, err := c.host(1).Calls.QueryLocal(t.Context(), g1, nil); err != nil {
+	if _, err := c.host(1).Calls.QueryLocal(t.Context(), g1, typedef.Query{}); err != nil {
 		t.Error(err)
 	}
 }
@@ -117,7 +118,7 @@ func TestALocalQueryOfANewMemberWaitsForItsMachine(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	for g := range ident.GroupID(50) {
 		c.add(g1+g, "sum", quick, 1)
-		if _, err := c.host(1).Calls.QueryLocal(t.Context(), g1+g, nil); err != nil {
+		if _, err := c.host(1).Calls.QueryLocal(t.Context(), g1+g, typedef.Query{}); err != nil {
 			t.Fatal(err)
 		}
 	}

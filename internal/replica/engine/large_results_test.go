@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 )
 
@@ -32,7 +33,8 @@ func TestQueriesWithLargeResultsRunOneAtATime(t *testing.T) {
 	c.add(g1, "wordy", quick, 1)
 	h := c.host(c.leader(g1))
 	query := func() {
-		if result, err := h.Calls.QueryLocal(t.Context(), g1, nil); err != nil || len(result) <= applier.LargeResult {
+		if result, err := h.Calls.QueryLocal(t.Context(), g1, typedef.Query{}); err != nil ||
+			len(result) <= applier.LargeResult {
 			t.Errorf("%d bytes: %v", len(result), err)
 		}
 	}

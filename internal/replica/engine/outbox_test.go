@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
@@ -241,7 +242,7 @@ func (c localCaller) Command(context.Context, string, []byte, ...group.CallOptio
 }
 
 func (c localCaller) Query(ctx context.Context, _ string, b []byte, _ ...group.CallOption) ([]byte, error) {
-	return c.host(1).Calls.QueryLocal(ctx, 1, b)
+	return c.host(1).Calls.QueryLocal(ctx, 1, typedef.ReadQuery(b))
 }
 
 func TestAnEffectRunsUntilItSucceeds(t *testing.T) {

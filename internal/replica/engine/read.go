@@ -11,7 +11,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
@@ -63,11 +62,12 @@ func (k readKind) startsOwnRound() bool {
 func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
 
 // GrantFor is Grant for a query that is known. If the fleet asks it for its own upkeep, it does not postpone the end of an unused group.
-func (h *Calls) GrantFor(g ident.GroupID, query []byte, done func(ReadGrant, error)) {
+func (h *Calls) GrantFor(g ident.GroupID, query typedef.Query, done func(ReadGrant, error)) {
 	kind := readQuery
-	if globalindex.IsUpkeep(query) {
+	switch query.Purpose {
+	case typedef.ForUpkeep:
 		kind = readForScan
-	} else if globalindex.PassesLocks(query) {
+	case typedef.ForWriter:
 		kind = readForWriter
 	}
 	h.grant(g, kind, done)
@@ -133,7 +133,9 @@ func (h *Calls) Holds(ctx context.Context, g ReadGrant) bool {
 // QueryGranted computes the answer of a query that has a ReadGrant. If expired is true, the answer may be given only if the grant Holds.
 //
 // It asks the very member that gave the grant, which saves two lookups in a table that all queries share.
-func (h *Calls) QueryGranted(ctx context.Context, g *ReadGrant, q []byte) (result []byte, expired bool, err error) {
+func (h *Calls) QueryGranted(
+	ctx context.Context, g *ReadGrant, q typedef.Query,
+) (result []byte, expired bool, err error) {
 	if result, err = queryOf(ctx, g.member, q); errors.Is(err, applier.ErrUnloaded) {
 		return nil, false, ErrLeaseOver
 	}
@@ -149,11 +151,11 @@ func (h *Calls) ReadIndex(ctx context.Context, g ident.GroupID) (uint64, error) 
 
 // QueryLocal answers from what this node's member has applied. If a command is being applied, it waits for its end, or
 // until ctx ends.
-func (h *Calls) QueryLocal(ctx context.Context, g ident.GroupID, q []byte) ([]byte, error) {
+func (h *Calls) QueryLocal(ctx context.Context, g ident.GroupID, q typedef.Query) ([]byte, error) {
 	return withLoaded(ctx, h.loader, g, func(m *member) ([]byte, error) { return queryOf(ctx, m, q) })
 }
 
-func queryOf(ctx context.Context, m *member, q []byte) ([]byte, error) {
+func queryOf(ctx context.Context, m *member, q typedef.Query) ([]byte, error) {
 	if !m.stay.used.Load() {
 		m.stay.used.Store(true)
 	}
@@ -188,7 +190,7 @@ func (m *member) awaitMachine(ctx context.Context) error {
 }
 
 // QueryAt answers from this node's member once it has applied index.
-func (h *Calls) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q []byte) ([]byte, error) {
+func (h *Calls) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q typedef.Query) ([]byte, error) {
 	return withLoaded(ctx, h.loader, g, func(m *member) ([]byte, error) {
 		m.stay.used.Store(true)
 		began := scheduler.Elapsed(h.exec)

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -118,7 +119,7 @@ func TestSnapshotInstalledBeforeTheFirstRestore(t *testing.T) {
 	if info, _ := h.Directory.Info(g1); info.Failed != nil {
 		t.Fatal(info.Failed)
 	}
-	b, err := h.Calls.QueryLocal(t.Context(), g1, nil)
+	b, err := h.Calls.QueryLocal(t.Context(), g1, typedef.Query{})
 	if err != nil || binary.LittleEndian.Uint64(b) != 200 {
 		t.Fatalf("%x, %v", b, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
@@ -61,7 +62,9 @@ func (s Substitute) Slow() func() { return s() }
 func (Substitute) Stuck(watchdog.Call) func() { return nil }
 
 // QueryOnWorker is QueryLocal at a leader, for a goroutine that other groups need too.
-func (h *Calls) QueryOnWorker(ctx context.Context, g ident.GroupID, q []byte, s Substitute) (result []byte, err error) {
+func (h *Calls) QueryOnWorker(
+	ctx context.Context, g ident.GroupID, q typedef.Query, s Substitute,
+) (result []byte, err error) {
 	h.calls.Run(g, "", s, func(*watchdog.Slot) { result, err = h.QueryLocal(ctx, g, q) })
 	return result, handOverFor(err)
 }

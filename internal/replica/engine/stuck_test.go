@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -98,7 +99,7 @@ func TestHazard180_ManyCommandsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 		t.Errorf("Close would wait for %q", h.Lifecycle.RunningHooks())
 	}
 	_, proposing := c.try(1, g1, Proposal{Body: number(1)})
-	_, querying := h.Calls.QueryLocal(t.Context(), g1, nil)
+	_, querying := h.Calls.QueryLocal(t.Context(), g1, typedef.Query{})
 	_, looking := h.Reports.Pending(g1, 1)
 	_, _, saving := h.Snapshots.OpenState(t.Context(), g1)
 	for i, err := range []error{proposing, querying, looking, saving} {
@@ -128,10 +129,11 @@ func TestQueriesThatHangAreLimited(t *testing.T) {
 	}
 	ended := make(chan error)
 	for range applier.MaxSlowQueries {
-		go func() { _, err := h.Calls.QueryLocal(t.Context(), g1, number(hangs)); ended <- err }()
+		go func() { _, err := h.Calls.QueryLocal(t.Context(), g1, typedef.ReadQuery(number(hangs))); ended <- err }()
 	}
 	c.awaitStuck(applier.MaxSlowQueries)
-	if _, err := h.Calls.QueryLocal(t.Context(), g1, number(hangs)); !errors.Is(err, applier.ErrBusy) || b.hanging.Load() != applier.MaxSlowQueries {
+	if _, err := h.Calls.QueryLocal(t.Context(), g1, typedef.ReadQuery(number(hangs))); !errors.Is(err,
+		applier.ErrBusy) || b.hanging.Load() != applier.MaxSlowQueries {
 		t.Errorf("one more: %v", err)
 	}
 	h.Calls.Propose(g1, Proposal{Body: number(1)}, func([]byte, error) {})
@@ -149,7 +151,8 @@ func TestAQueryThatPanicsGetsThatAsItsAnswer(t *testing.T) {
 	c, _, _ := newBuggyHost(t)
 	c.add(g1, "buggy", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
-	if _, err := c.host(1).Calls.QueryLocal(t.Context(), g1, number(panics)); !errors.Is(err, group.ErrPanicked) || group.OutcomeOf(err) != group.Final {
+	if _, err := c.host(1).Calls.QueryLocal(t.Context(), g1, typedef.ReadQuery(number(panics))); !errors.Is(err,
+		group.ErrPanicked) || group.OutcomeOf(err) != group.Final {
 		t.Error(err)
 	}
 }
@@ -179,7 +182,7 @@ func TestLoadsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 	b.fixed.Store(false)
 	ended := make(chan error)
 	for g := g1; g < healthy; g++ {
-		go func() { _, err := h.Calls.QueryLocal(t.Context(), g, nil); ended <- err }()
+		go func() { _, err := h.Calls.QueryLocal(t.Context(), g, typedef.Query{}); ended <- err }()
 	}
 	for range groups {
 		if err := <-ended; !errors.Is(err, applier.ErrBusy) {

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -37,14 +38,17 @@ type trialRun struct {
 
 // Try serves a query that is a typedef.Trial through this node's member, which must lead. done is called exactly once, from any goroutine, and must
 // not block. left returns an error once the caller has given up. trace may be nil.
-func (h *Calls) Try(g ident.GroupID, query []byte, left func() error, trace func(*timing.Call), done func(answer []byte, err error)) {
-	t, ok := typedef.ReadTrial(query)
-	if !ok {
+func (h *Calls) Try(
+	g ident.GroupID, query typedef.Query, left func() error, trace func(*timing.Call), done func(answer []byte, err error),
+) {
+	if query.Trial == nil {
 		done(nil, protocol.ErrBadRequest)
 		return
 	}
-	h.limitTracking(&t)
-	r := &trialRun{calls: h, query: query, trial: t, left: left, trace: trace, done: done, received: scheduler.Elapsed(h.exec)}
+	t := h.admitTrial(*query.Trial)
+	r := &trialRun{
+		calls: h, query: query.Encoded, trial: t, left: left, trace: trace, done: done, received: scheduler.Elapsed(h.exec),
+	}
 	// The commit or a check validates what a call has read, so it needs no quorum. It only waits for a prepared transaction, which would make it conflict.
 	m, err := h.leading(g)
 	if err != nil || t.Mode != typedef.Try || m.applier.Leadership.Leading() == 0 {
@@ -59,12 +63,15 @@ func (h *Calls) Try(g ident.GroupID, query []byte, left func() error, trace func
 	}
 }
 
-// limitTracking declines to track the keys of an object's first call during an upgrade from release 6.
-func (h *Calls) limitTracking(t *typedef.Trial) {
+// admitTrial returns a copy of a trial for one attempt. During an upgrade from release 6, it declines to track the keys
+// of an object's first call.
+func (h *Calls) admitTrial(t typedef.Trial) typedef.Trial {
+	t.Steps = slices.Clone(t.Steps)
 	if t.Mode == typedef.Try && len(t.Steps) == 1 && !t.Short && h.versions.FleetHas(feature.TransactionFunctions) &&
 		!h.versions.FleetHas(feature.TrackedKeys) {
 		t.Steps[0].Tracked = false
 	}
+	return t
 }
 
 func (r *trialRun) granted(grant ReadGrant, err error) {
@@ -145,13 +152,12 @@ func (r *trialRun) report(grant *ReadGrant, began int64) {
 }
 
 // TryNew serves a trial for an object that has no replicas, see rsm.TryNew. known is false if this node does not have the type.
-func (h *Calls) TryNew(name, typeName string, query []byte, absent bool) (answer []byte, known bool, err error) {
+func (h *Calls) TryNew(name, typeName string, query typedef.Query, absent bool) (answer []byte, known bool, err error) {
 	typ, known := h.types[typeName]
-	t, ok := typedef.ReadTrial(query)
-	if !known || !ok {
+	if !known || query.Trial == nil {
 		return nil, known, protocol.ErrBadRequest
 	}
-	h.limitTracking(&t)
+	t := h.admitTrial(*query.Trial)
 	var indexes *globalindex.Policy
 	if x := h.config.Indexes; x != nil && t.Tracked() {
 		if p := x.Policy(typeName, 0); p != nil && len(p.Indexes) > 0 { // a new fleet is about to record those of this build

@@ -19,7 +19,9 @@ func TestALeaderWithoutAQuorumChecksNoFunction(t *testing.T) {
 	try := func(trials ...typedef.Trial) (answered int) {
 		errs := make(chan error, len(trials))
 		for _, trial := range trials {
-			leader.Calls.Try(g1, trial.Query(), t.Context().Err, nil, func(_ []byte, err error) { errs <- err })
+			leader.Calls.Try(g1, typedef.ReadQuery(trial.Query()), t.Context().Err, nil, func(_ []byte, err error) {
+				errs <- err
+			})
 		}
 		for range trials {
 			if <-errs == nil {

@@ -97,7 +97,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		err = fmt.Errorf("the client counts ahead of the fleet's clock: %w", group.ErrSessionExpired)
 	default:
 		result, err = c.run(ctx, o)
-		r.noteRetries(began, q.Name, q.Body, &o, ending{timing.Command, c.tries, c.delayed(began), err})
+		r.noteRetries(began, q.Name, q.Body, &o, ending{timing.Command, nil, c.tries, c.delayed(began), err})
 	}
 	if err == nil {
 		return result, false, nil

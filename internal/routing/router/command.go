@@ -34,7 +34,7 @@ func (r *Router) command(ctx context.Context, began time.Time, name string, body
 		call.fallBackAt = began.Add(min(directRetryTime, call.deadline.Sub(began)/2))
 	}
 	result, err := call.run(ctx, o)
-	r.noteRetries(began, name, body, &o, ending{timing.Command, call.tries, call.delayed(began), err})
+	r.noteRetries(began, name, body, &o, ending{timing.Command, nil, call.tries, call.delayed(began), err})
 	call.discardEmpty(ctx, o, err)
 	return call.answer(result, err)
 }

@@ -60,7 +60,7 @@ func (r *Router) Commands(ctx context.Context, began time.Time, name string, bod
 	_ = r.Exec.Each(len(open), len(open), func(i int) error { open[i].goOn(ctx, o); return nil })
 	if i := slices.IndexFunc(calls, func(c oneOfMany) bool { return c.delayed(began) || errors.Is(c.err, context.DeadlineExceeded) }); i >= 0 {
 		c := &calls[i] // it stands for the whole batch
-		r.noteRetries(began, name, bodies[i], &o, ending{timing.Command, c.tries, c.delayed(began), c.err})
+		r.noteRetries(began, name, bodies[i], &o, ending{timing.Command, nil, c.tries, c.delayed(began), c.err})
 	}
 	results := make([]group.Result[[]byte], len(calls))
 	for i := range calls {

@@ -23,7 +23,10 @@ import (
 )
 
 // queryPast is tryQuery for a time. If the object did not exist then, the catalog must confirm that no other one had its name.
-func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string, query []byte, o calloption.Options, span tracing.Context, tries *int) ([]byte, error) {
+func (r *Router) queryPast(
+	ctx context.Context, deadline time.Time, name string, query typedef.Query, o calloption.Options,
+	span tracing.Context, tries *int,
+) ([]byte, error) {
 	at, onDemand := o.AsOf, o.OnDemand
 	if err := cmp.Or(r.Calls.CheckAsOf(o.Type), r.CheckPast(at)); err != nil { // the replica checks too, but the object may not exist
 		return nil, err
@@ -32,7 +35,7 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 	defer cancel()
 	o.OnDemand = nil
 	for round, confirmed := 0, false; ; round++ {
-		result, err := r.tryQuery(ctx, deadline, name, typedef.AsOf(query, at), o, span, tries)
+		result, err := r.tryQuery(ctx, deadline, name, query.AsOf(at), o, span, tries)
 		if errors.Is(err, history.ErrUnsettled) {
 			if err = r.Settle(ctx, name, 0, at); err == nil {
 				err = r.Backoff(ctx, round, nil) // a follower must hear of it, or a transaction has come in between
@@ -56,7 +59,7 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 		}
 		return r.Calls.QueryNew(name, o.Type, func(name string, _ time.Time, q []byte) ([]byte, error) {
 			return onDemand.Query(name, time.Unix(0, at).UTC(), q)
-		}, query)
+		}, query.Timeless())
 	}
 }
 

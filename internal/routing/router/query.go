@@ -23,19 +23,19 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
-func (r *Router) query(ctx context.Context, began time.Time, name string, query []byte, opts []group.CallOption, span tracing.Context) ([]byte, error) {
+func (r *Router) query(
+	ctx context.Context, began time.Time, name string, query typedef.Query, opts []group.CallOption, span tracing.Context,
+) ([]byte, error) {
 	o := calloption.Resolve(opts)
 	tries, try := 0, (*Router).tryQuery
-	if inner, at := typedef.CutAsOf(query); at != 0 { // from a client
-		query, o.AsOf = inner, at
-	}
+	o.AsOf = cmp.Or(query.At, o.AsOf) // a client sends the time inside the query
 	if o.AsOf != 0 {
 		try = (*Router).queryPast
-	} else if typedef.IsTrial(query) {
+	} else if query.Kind == typedef.TrialQuery {
 		try = (*Router).queryTrial
 	}
 	result, err := try(r, ctx, r.deadlineFrom(ctx, began), name, query, o, span, &tries)
-	r.noteRetries(began, name, query, &o, ending{timing.Query, tries, tries > 1, err})
+	r.noteRetries(began, name, query.Encoded, &o, ending{timing.Query, query.Trial, tries, tries > 1, err})
 	if err == nil {
 		return result, nil
 	}
@@ -46,7 +46,10 @@ func (r *Router) query(ctx context.Context, began time.Time, name string, query 
 	return nil, &group.CallError{Op: "query", Group: name, Attempts: tries, Outcome: ReadOutcome(err), Err: r.withNames(err)}
 }
 
-func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, query []byte, o calloption.Options, span tracing.Context, tries *int) ([]byte, error) {
+func (r *Router) tryQuery(
+	ctx context.Context, deadline time.Time, name string, query typedef.Query, o calloption.Options,
+	span tracing.Context, tries *int,
+) ([]byte, error) {
 	avoid := backoff{exec: r.Exec}
 	for rounds := 1; ; rounds++ { // also those that found nobody to ask
 		var result []byte
@@ -105,7 +108,10 @@ func passesLocally(err error) bool {
 }
 
 // queryOnce waits until deadline for another node to show that it leads. It waits for an answer until end, when the call ends.
-func (r *Router) queryOnce(ctx context.Context, route cache.Route, query []byte, o calloption.Options, span tracing.Context, round int, deadline, end time.Time) ([]byte, error) {
+func (r *Router) queryOnce(
+	ctx context.Context, route cache.Route, query typedef.Query, o calloption.Options, span tracing.Context, round int,
+	deadline, end time.Time,
+) ([]byte, error) {
 	// A context with a deadline is costly. A member limits its own wait for a command, which is enough in the first round of a local query.
 	limited := o.Read == calloption.Linearizable || o.Read == calloption.Local && round == 1 && r.Timeout >= r.Calls.StuckAfter()
 	if _, own := ctx.Deadline(); !own && !limited {
@@ -133,12 +139,12 @@ func (r *Router) queryOnce(ctx context.Context, route cache.Route, query []byte,
 			}
 		}
 	}
-	if route.Leader == r.ID && typedef.IsTrial(query) {
+	if route.Leader == r.ID && query.Kind == typedef.TrialQuery {
 		return r.tryHere(ctx, route.Group, query, end)
 	} else if route.Leader == r.ID {
 		return r.queryHere(ctx, route.Group, query, end)
 	}
-	a := r.forwardQuery(ctx, route, query, span, deadline, end)
+	a := r.forwardQuery(ctx, route, query.Encoded, span, deadline, end)
 	if a.err != nil {
 		return nil, a.err
 	}
@@ -146,7 +152,9 @@ func (r *Router) queryOnce(ctx context.Context, route cache.Route, query []byte,
 }
 
 // queryHere answers a linearizable query from this node's member, within a deadline. A context with one for each query would cost a third of their rate.
-func (r *Router) queryHere(ctx context.Context, g ident.GroupID, query []byte, deadline time.Time) ([]byte, error) {
+func (r *Router) queryHere(
+	ctx context.Context, g ident.GroupID, query typedef.Query, deadline time.Time,
+) ([]byte, error) {
 	var grant engine.ReadGrant
 	w := r.takeWaiter()
 	r.Calls.GrantFor(g, query, func(got engine.ReadGrant, err error) {
@@ -199,7 +207,9 @@ func (r *Router) readIndex(ctx context.Context, route cache.Route, deadline time
 }
 
 // queryFollower gets a read index from the leader, and answers from this node's member.
-func (r *Router) queryFollower(ctx context.Context, route cache.Route, query []byte, deadline time.Time) ([]byte, error) {
+func (r *Router) queryFollower(
+	ctx context.Context, route cache.Route, query typedef.Query, deadline time.Time,
+) ([]byte, error) {
 	began := scheduler.Elapsed(r.Exec)
 	index, err := r.readIndex(ctx, route, deadline)
 	if err != nil {
@@ -218,7 +228,9 @@ type freshness struct {
 
 // queryStale answers from this node's member. If the member is not known to be fresh enough, it gets a read index from
 // the leader first.
-func (r *Router) queryStale(ctx context.Context, route cache.Route, query []byte, maxStale time.Duration, deadline time.Time) ([]byte, error) {
+func (r *Router) queryStale(
+	ctx context.Context, route cache.Route, query typedef.Query, maxStale time.Duration, deadline time.Time,
+) ([]byte, error) {
 	g := route.Group
 	if known, ok := r.fresh.Load(g); ok {
 		f := known.(freshness)

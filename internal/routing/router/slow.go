@@ -21,6 +21,7 @@ import (
 // An ending is how a call has ended. kind is timing.Command or timing.Query.
 type ending struct {
 	kind     string
+	trial    *typedef.Trial // nil unless the query was one
 	attempts int
 	repeated bool
 	err      error
@@ -48,7 +49,7 @@ func (r *Router) noteRetries(began time.Time, name string, body []byte, o *callo
 	c := timing.Call{Group: quote.Short(name, catalog.MaxName), Type: quote.Short(o.Type, catalog.MaxName), Attempts: max(e.attempts, 1), Unanswered: e.err != nil && !answered}
 	if c.Kind, c.Operation = r.describe(name, body, o); e.kind == timing.Query {
 		c.Kind = timing.Query
-		if t, isTrial := typedef.ReadTrial(body); isTrial {
+		if t := e.trial; t != nil {
 			c.Kind, c.Operation = timing.Trial, t.Operation()
 		}
 	}

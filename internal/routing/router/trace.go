@@ -47,6 +47,13 @@ func (r *Router) Command(ctx context.Context, began time.Time, name string, body
 
 // Query answers a query, see fleet.Node.Query. The call began at the given time of the router's clock.
 func (r *Router) Query(ctx context.Context, began time.Time, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	return r.QueryDecoded(ctx, began, name, typedef.ReadQuery(query), opts...)
+}
+
+// QueryDecoded is Query for a caller that has decoded the query already.
+func (r *Router) QueryDecoded(
+	ctx context.Context, began time.Time, name string, query typedef.Query, opts ...group.CallOption,
+) ([]byte, error) {
 	if r.Tracer == nil {
 		return r.query(ctx, began, name, query, opts, tracing.Context{})
 	}
@@ -68,10 +75,12 @@ func (r *Router) startSpan(ctx context.Context, span, name string, body []byte, 
 }
 
 // startQuerySpan begins the span of a query or trial. If a trial reports a conflict, a span without duration marks that first.
-func (r *Router) startQuerySpan(ctx context.Context, name string, query []byte, o calloption.Options) (tracing.Context, func(error)) {
-	t, isTrial := typedef.ReadTrial(query)
-	if !isTrial {
-		return r.startSpan(ctx, spanQuery, name, query, o)
+func (r *Router) startQuerySpan(
+	ctx context.Context, name string, query typedef.Query, o calloption.Options,
+) (tracing.Context, func(error)) {
+	t := query.Trial
+	if t == nil {
+		return r.startSpan(ctx, spanQuery, name, query.Encoded, o)
 	}
 	if t.Conflict != "" {
 		_, end := r.Tracer.Start(tracing.WithAttempt(ctx, t.Attempt), spanConflict, quote.Short(t.Conflict, catalog.MaxName))

@@ -47,9 +47,12 @@ func (r *Router) AwaitFeature(ctx context.Context, f feature.Feature, upgrading 
 }
 
 // queryTrial is tryQuery for a typedef.Trial.
-func (r *Router) queryTrial(ctx context.Context, deadline time.Time, name string, query []byte, o calloption.Options, span tracing.Context, tries *int) ([]byte, error) {
-	t, ok := typedef.ReadTrial(query)
-	if !ok {
+func (r *Router) queryTrial(
+	ctx context.Context, deadline time.Time, name string, query typedef.Query, o calloption.Options,
+	span tracing.Context, tries *int,
+) ([]byte, error) {
+	t := query.Trial
+	if t == nil {
 		return nil, fmt.Errorf("%w: this is not a call of group.Atomically", group.ErrInvalidArgument)
 	}
 	if err := r.awaitFunctions(ctx, deadline); err != nil {
@@ -59,7 +62,7 @@ func (r *Router) queryTrial(ctx context.Context, deadline time.Time, name string
 		r.OnConflict(r.Exec.Now(), t.Conflict)
 	}
 	if t.Steps.SetToken(o.Token) {
-		query = t.Query()
+		query.Encoded = t.Query()
 	}
 	o.Read = calloption.Linearizable
 	answer, err := r.tryQuery(ctx, deadline, name, query, o, span, tries)
@@ -72,17 +75,17 @@ func (r *Router) queryTrial(ctx context.Context, deadline time.Time, name string
 }
 
 // queryUnused answers for a group that exists and has no members yet. known is false if this node does not have its type.
-func (r *Router) queryUnused(name, typeName string, query []byte) (result []byte, known bool, err error) {
-	if typedef.IsTrial(query) {
+func (r *Router) queryUnused(name, typeName string, query typedef.Query) (result []byte, known bool, err error) {
+	if query.Kind == typedef.TrialQuery {
 		return r.Calls.TryNew(name, typeName, query, false)
 	}
-	return r.Calls.QueryUnused(name, typeName, query)
+	return r.Calls.QueryUnused(name, typeName, query.Encoded)
 }
 
 // queryAbsent answers for a group that would be created on demand.
-func (r *Router) queryAbsent(name string, query []byte, o *calloption.Options) ([]byte, error) {
-	if !typedef.IsTrial(query) {
-		return r.Calls.QueryNew(name, o.Type, o.OnDemand.Query, query)
+func (r *Router) queryAbsent(name string, query typedef.Query, o *calloption.Options) ([]byte, error) {
+	if query.Kind != typedef.TrialQuery {
+		return r.Calls.QueryNew(name, o.Type, o.OnDemand.Query, query.Encoded)
 	}
 	result, known, err := r.Calls.TryNew(name, o.Type, query, true)
 	if !known {
@@ -92,7 +95,9 @@ func (r *Router) queryAbsent(name string, query []byte, o *calloption.Options) (
 }
 
 // tryHere is queryHere for a trial.
-func (r *Router) tryHere(ctx context.Context, g ident.GroupID, query []byte, deadline time.Time) ([]byte, error) {
+func (r *Router) tryHere(
+	ctx context.Context, g ident.GroupID, query typedef.Query, deadline time.Time,
+) ([]byte, error) {
 	w := r.takeWaiter()
 	r.Calls.Try(g, query, ctx.Err, timing.TraceOf(ctx), w.done)
 	if err := w.wait(ctx, r.Exec, deadline); err != nil {

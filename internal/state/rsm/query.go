@@ -15,23 +15,23 @@ import (
 
 // Query answers from the state. rules is the newest version that the reader of the answer knows.
 func (s *State) Query(query []byte, rules int) ([]byte, error) {
-	return s.QueryMetered(query, rules, nil)
+	return s.QueryMetered(typedef.ReadQuery(query), rules, nil)
 }
 
 // QueryMetered is Query, and adds the rows that the query reads to used, unless that is nil.
-func (s *State) QueryMetered(query []byte, rules int, used *tables.Usage) ([]byte, error) {
-	if inquiry, is := globalindex.CutInquiry(query); is && s.Build.Definition() != nil {
-		return indexing.Answer(new(s.parts()), inquiry)
+func (s *State) QueryMetered(query typedef.Query, rules int, used *tables.Usage) ([]byte, error) {
+	if query.Kind == typedef.InquiryQuery && s.Build.Definition() != nil {
+		return indexing.Answer(new(s.parts()), query.Inquiry())
 	}
 	meta := s.Meta(max(s.Index, s.begun))
 	meta.Rules = rules
-	if query, at := typedef.CutAsOf(query); at != 0 {
-		return s.Past().Query(meta, at, query, used)
+	if query.Kind == typedef.PastQuery {
+		return s.Past().Query(meta, query.At, query.Timeless(), used)
 	}
 	if s.Object != nil {
-		return s.queryObject(meta, query, used)
+		return s.queryObject(meta, query.Encoded, used)
 	}
-	return s.machine.Ask(meta, query)
+	return s.machine.Ask(meta, query.Encoded)
 }
 
 // IndexedRows computes the entries that the object should have in a global index, see indexing.Places.

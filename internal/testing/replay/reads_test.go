@@ -34,7 +34,7 @@ func (g *replicaSet) queryAt(s *rsm.State, at int64) {
 		n++
 	}
 	var used tables.Usage
-	result, err := s.QueryMetered(typedef.AsOf(encode(client.read, n), at), int(g.version), &used)
+	result, err := s.QueryMetered(typedef.ReadQuery(typedef.AsOf(encode(client.read, n), at)), int(g.version), &used)
 	encoded, passed := protocol.EncodeQueryResult(result, err)
 	g.logf("  query %d at %d: %s %s, sent as %s %t, rows %d", n, at, show(result), showError(err), show(encoded), passed == nil, used.Read)
 }

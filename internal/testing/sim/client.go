@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -438,7 +439,7 @@ func (c *client) read(q *query) {
 			}
 			w.at(w.now+w.random.Int64N(int64(pause)), n, func() {
 				n.process.Go(func() {
-					b, err := n.host.Calls.QueryLocal(context.Background(), q.g.id, w.lookQuery())
+					b, err := n.host.Calls.QueryLocal(context.Background(), q.g.id, typedef.ReadQuery(w.lookQuery()))
 					holds := err == nil && n.host.Calls.Holds(context.Background(), grant)
 					w.at(w.now+w.about(50*time.Microsecond), n, func() {
 						if !holds {
@@ -488,7 +489,7 @@ func (c *client) followerRead(g *groupModel, floor uint64, began int64) {
 				c.leader = 0
 				c.call(g, c.target(), func(n *node, answer func(func())) {
 					n.process.Go(func() {
-						b, err := n.host.Calls.QueryAt(noContext, g.id, index, w.lookQuery())
+						b, err := n.host.Calls.QueryAt(noContext, g.id, index, typedef.ReadQuery(w.lookQuery()))
 						if err != nil {
 							answer(end)
 							return

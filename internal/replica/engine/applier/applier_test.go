@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
@@ -99,7 +100,7 @@ func (a *byHand) commit(command string) *error {
 
 func (a *byHand) expect(want string, wantErr error) {
 	a.t.Helper()
-	if got, err := a.Queries.Query(a.t.Context(), nil); string(got) != want || !errors.Is(err, wantErr) {
+	if got, err := a.Queries.Query(a.t.Context(), typedef.Query{}); string(got) != want || !errors.Is(err, wantErr) {
 		a.t.Errorf("the state is %q, %v; want %q, %v", got, err, want, wantErr)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
@@ -50,23 +49,23 @@ func (a *Applier) TryRead(f func(*rsm.State)) {
 }
 
 // Query answers from the local state, and calls the hook.
-func (qs *Queries) Query(ctx context.Context, q []byte) ([]byte, error) {
+func (qs *Queries) Query(ctx context.Context, q typedef.Query) ([]byte, error) {
 	if err := qs.a.events.Failure(); err != nil {
 		return nil, err
 	}
 	result, answered, err := qs.queryInTurn(ctx, q)
-	if h := qs.a.hooks; answered && h != nil && h.OnQuery != nil && !history.IsInterim(err) && !globalindex.IsInquiry(q) {
-		q, _ := typedef.CutAsOf(q)
+	if h := qs.a.hooks; answered && h != nil && h.OnQuery != nil && !history.IsInterim(err) &&
+		q.Kind != typedef.InquiryQuery {
 		qs.a.node.Calls.Run(qs.a.spec.Group, qs.a.spec.Name, &qs.slowQueries, func(slot *watchdog.Slot) {
 			slot.Set(watchdog.Hook, []byte("OnQuery"), 0)
 			defer qs.a.catchPanic("OnQuery") // the answer still counts
-			h.OnQuery(qs.a.spec.Name, q, result, err)
+			h.OnQuery(qs.a.spec.Name, q.Timeless(), result, err)
 		})
 	}
 	return result, err
 }
 
-func (qs *Queries) queryMachine(ctx context.Context, q []byte) (result []byte, answered bool, err error) {
+func (qs *Queries) queryMachine(ctx context.Context, q typedef.Query) (result []byte, answered bool, err error) {
 	if slow := qs.slowQueries.Load(); slow >= MaxSlowQueries {
 		return nil, false, fmt.Errorf("group %q: %d queries have not returned: %w", qs.a.spec.Name, slow, ErrBusy)
 	}
@@ -82,7 +81,7 @@ func (qs *Queries) queryMachine(ctx context.Context, q []byte) (result []byte, a
 		return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, qs.a.state.SealedError())
 	}
 	if err := qs.a.state.Gone(qs.a.ReadableRules()); err != nil {
-		if _, at := typedef.CutAsOf(q); at == 0 && !globalindex.IsInquiry(q) {
+		if q.Kind != typedef.PastQuery && q.Kind != typedef.InquiryQuery {
 			return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, err)
 		}
 	}
@@ -96,23 +95,23 @@ func (qs *Queries) queryMachine(ctx context.Context, q []byte) (result []byte, a
 }
 
 // queryLocked returns what callers get from the machine for a query. The caller holds machineMu.
-func (qs *Queries) queryLocked(ctx context.Context, q []byte) (result []byte, answered bool, err error) {
+func (qs *Queries) queryLocked(ctx context.Context, q typedef.Query) (result []byte, answered bool, err error) {
 	if !qs.a.state.Ready() {
 		return nil, false, qs.a.Ended()
 	}
 	var cause error
 	qs.a.node.Calls.Run(qs.a.spec.Group, qs.a.spec.Name, &qs.slowQueries, func(slot *watchdog.Slot) {
-		slot.Set(watchdog.Query, qs.a.state.Build.Operation(q), 0)
-		result, err = qs.a.node.AnswerQuery(qs.a.spec.Name, qs.a.ReadableRules(), func(q []byte) (result []byte, _ error) {
+		slot.Set(watchdog.Query, qs.a.state.Build.Operation(q.Encoded), 0)
+		result, err = qs.a.node.AnswerQuery(qs.a.spec.Name, qs.a.ReadableRules(), func([]byte) (result []byte, _ error) {
 			result, cause = qs.answer(ctx, q)
 			return result, cause
-		}, q)
+		}, q.Encoded)
 	})
 	if err := qs.a.Unread(&qs.a.state); err != nil {
 		return nil, false, err
 	}
 	if qs.a.Leadership.tellUsed(); err != nil {
-		err = qs.a.events.ExplainQuery(&qs.a.state, q, err, cause)
+		err = qs.a.events.ExplainQuery(&qs.a.state, q.Encoded, err, cause)
 	}
 	return result, true, err
 }
@@ -132,17 +131,17 @@ func (n *Node) AnswerQuery(name string, rules int, query func([]byte) ([]byte, e
 }
 
 // answer asks the state. The caller holds machineMu.
-func (qs *Queries) answer(ctx context.Context, q []byte) ([]byte, error) {
+func (qs *Queries) answer(ctx context.Context, q typedef.Query) ([]byte, error) {
 	var used *tables.Usage
 	if qs.a.state.Build.Schema() != nil {
 		used = &tables.Usage{Left: cancellation.Check(ctx)}
 	}
-	defer qs.timeQuery(ctx, q, qs.a.node.now(), used) // a state machine may panic
+	defer qs.timeQuery(ctx, q.Encoded, qs.a.node.now(), used) // a state machine may panic
 	result, err := qs.a.state.QueryMetered(q, qs.a.ReadableRules(), used)
 	if qs.a.state.IsObject() {
 		qs.a.reportDrift()
 		qs.a.LogPanic(err)
-		if _, asOf := typedef.CutAsOf(q); err != nil && asOf == 0 {
+		if err != nil && q.Kind != typedef.PastQuery {
 			qs.a.node.Troubles.NoteUnreadable(qs.a.spec, err, qs.a.node.Exec.Monotonic())
 		}
 	}
@@ -168,7 +167,7 @@ type largeResults struct {
 }
 
 // queryInTurn is queryMachine, which it lets wait if results are large.
-func (qs *Queries) queryInTurn(ctx context.Context, q []byte) (result []byte, answered bool, err error) {
+func (qs *Queries) queryInTurn(ctx context.Context, q typedef.Query) (result []byte, answered bool, err error) {
 	x, large := qs.a.node.Exec, &qs.largeResults
 	if l := large.Load(); l != nil && x.Monotonic() < l.until.Load() {
 		began := qs.a.node.now()

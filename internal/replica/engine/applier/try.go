@@ -3,7 +3,6 @@ package applier
 import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
@@ -43,7 +42,7 @@ func (qs *Queries) Tried(t *typedef.Trial, encoded []byte) {
 		return
 	}
 	step := &t.Steps[len(t.Steps)-1]
-	if !step.Query || step.Role == typedef.Rejected || globalindex.IsInquiry(step.Body) {
+	if !step.Query || step.Role == typedef.Rejected || typedef.ReadQuery(step.Body).Kind == typedef.InquiryQuery {
 		return
 	}
 	if a.Status == typedef.Failed {

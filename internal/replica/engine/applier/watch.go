@@ -10,6 +10,7 @@ import (
 	"weak"
 
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -35,7 +36,7 @@ func (qs *Queries) queryWatched(ctx context.Context, query string, index uint64)
 		return r, nil
 	}
 	began := qs.a.node.Exec.Monotonic()
-	result, _, err := qs.queryLocked(ctx, []byte(query))
+	result, _, err := qs.queryLocked(ctx, typedef.ReadQuery([]byte(query)))
 	if err := qs.a.Unread(&qs.a.state); err != nil {
 		qs.a.machineMu.RUnlock()
 		return r, err

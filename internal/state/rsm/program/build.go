@@ -63,11 +63,10 @@ func (b *Build) Schema() *tables.Schema {
 
 // Operation returns the name of the operation in a command or query. It is empty for raw machines.
 func (b *Build) Operation(command []byte) []byte {
-	command, _ = typedef.CutAsOf(command)
-	if b.definition == nil || len(command) == 0 || int(command[0]) >= len(command) {
+	if b.definition == nil {
 		return nil
 	}
-	return command[1 : 1+int(command[0])]
+	return typedef.OperationBytes(command)
 }
 
 // Reads reports whether this build can read the whole command of a timer.

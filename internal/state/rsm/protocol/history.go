@@ -74,7 +74,7 @@ func Freezes(it *Item) bool {
 
 // CheckWatch refuses a watch of the past.
 func CheckWatch(query []byte, o *calloption.Options) error {
-	if _, at := typedef.CutAsOf(query); at != 0 || o.AsOf != 0 {
+	if typedef.ReadQuery(query).At != 0 || o.AsOf != 0 {
 		return fmt.Errorf("%w: the past does not change, so AsOf is only for queries", group.ErrInvalidArgument)
 	}
 	return nil

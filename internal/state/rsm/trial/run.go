@@ -9,7 +9,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
@@ -188,8 +187,8 @@ func (t *Trial) Ask(query []byte) (result []byte, err error) {
 	s := &t.State
 	_ = s.Announce(s.Build, 0, query)
 	t.ran = true
-	if inquiry, is := globalindex.CutInquiry(query); is {
-		return t.Inquire(t, inquiry)
+	if q := typedef.ReadQuery(query); q.Kind == typedef.InquiryQuery {
+		return t.Inquire(t, q.Inquiry())
 	}
 	work := t.takeMachine()
 	if err := work.QueriesErr(); err != nil {

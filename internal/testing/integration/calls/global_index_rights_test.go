@@ -207,7 +207,7 @@ func FuzzInquiry(f *testing.F) {
 		}
 	}
 	fetch := globalindex.Inquiry{Fetch: true}.Query()
-	body, _ := globalindex.CutInquiry(fetch)
+	body := typedef.ReadQuery(fetch).Inquiry()
 	f.Add(body)
 	f.Fuzz(func(t *testing.T, inquiry []byte) {
 		answer, err := objects.Query(t.Context(), "a", append(bytes.Clone(fetch[:len(fetch)-len(body)]), inquiry...))
