@@ -44,6 +44,29 @@ func (p wrappedPoster) Post(_ context.Context, to coordinator.Address, requests 
 	return results
 }
 
+// WrapPrepares lets a function send the ordered or the direct prepares to one group. It keeps LoseErrands in force.
+func (n *Node) WrapPrepares(name string, ordered bool, wrap func(post func())) {
+	n.courier.Poster = preparePoster{n.poster, n.courier.Poster, name, ordered, wrap}
+}
+
+type preparePoster struct {
+	*poster.Poster
+	next    coordinator.Poster
+	name    string
+	ordered bool
+	wrap    func(func())
+}
+
+func (p preparePoster) Post(
+	ctx context.Context, to coordinator.Address, requests ...protocol.Request,
+) (results []group.Result[protocol.Answer]) {
+	if r := requests[0]; to.Name != p.name || r.Kind != protocol.RequestPrepare || r.PreparesDirect() == p.ordered {
+		return p.next.Post(ctx, to, requests...)
+	}
+	p.wrap(func() { results = p.next.Post(ctx, to, requests...) })
+	return results
+}
+
 // SendDirect sends copies of a direct transaction with one command ID, each after the answer to the last.
 func (n *Node) SendDirect(ctx context.Context, coordinator string, r protocol.Request, copies int) (a protocol.Answer, err error) {
 	router := n.poster.Router

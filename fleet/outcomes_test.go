@@ -95,15 +95,9 @@ func TestRemovingASenderDeliversItsMessagesOrIsRefused(t *testing.T) {
 		manual := newJars(group.DefineObject[jar], "manual", 0)
 		n := fleettest.Start(t, 1, j, manual).Node(0)
 		_, err := j.Write.Call(ctx, n, "a", "b")
-		for err == nil {
-			if err = n.RemoveConsensusGroup(ctx, "a"); err == nil {
-				break
-			} else if errors.Is(err, fleet.ErrRefused) { // on a very busy machine
-				err = nil
-			}
-		}
-		if got, failed := j.Get.Call(ctx, n, "b"); got.Letters != 1 || err != nil || failed != nil {
-			t.Fatalf("the receiver has %+v, %v, %v", got, err, failed)
+		noErrors(t, err, n.RemoveConsensusGroup(ctx, "a"))
+		if got, err := j.Get.Call(ctx, n, "b"); got.Letters != 1 || err != nil {
+			t.Fatalf("the receiver has %+v, %v", got, err)
 		}
 
 		if err := n.AddConsensusGroup(ctx, "c", 1, manual); err != nil {
@@ -154,9 +148,7 @@ func removeCoordinator(t *testing.T, coordinator string) {
 		<-j.Entered
 		f.Stop(2)
 		close(j.Leave)
-		if err := <-outcome; errors.Is(err, group.ErrAborted) {
-			t.Skip("the machine is too busy:", err)
-		} else if err != nil {
+		if err := <-outcome; err != nil {
 			t.Fatal(err)
 		}
 		if err := n.RemoveConsensusGroup(ctx, coordinator); !errors.Is(err, fleet.ErrRefused) {
@@ -197,22 +189,21 @@ func TestRemovingACoordinatorWithoutALeaderNeedsForceWhileOthersWait(t *testing.
 	})
 }
 
-// This runs in real time. Virtual time would stop when the courier waits to read the object whose step is held.
 func TestAnArchiveLacksNoPartOfATransaction(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	ctx := patiently(t)
-	j, n, leave, outcome := startHeld(ctx, t)
-	refusal := n.RemoveConsensusGroup(ctx, "b", fleet.Keep())
-	leave()
-	if err := <-outcome; errors.Is(err, group.ErrAborted) {
-		t.Skip("the machine is too busy:", err)
-	} else if err != nil || !errors.Is(refusal, fleet.ErrRefused) {
-		t.Fatalf("the transaction: %v; the removal: %v", err, refusal)
-	}
-	if got, err := j.Get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
-		t.Errorf("the participant has %+v, %v", got, err)
-	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		ctx := patiently(t)
+		j, n, leave, outcome := startHeld(ctx, t)
+		refusal := n.RemoveConsensusGroup(ctx, "b", fleet.Keep())
+		leave()
+		if err := <-outcome; err != nil || !errors.Is(refusal, fleet.ErrRefused) {
+			t.Fatalf("the transaction: %v; the removal: %v", err, refusal)
+		}
+		if got, err := j.Get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
+			t.Errorf("the participant has %+v, %v", got, err)
+		}
+	})
 }
 
 func TestAnInterruptedBackupKeepsNoGroupForLong(t *testing.T) {

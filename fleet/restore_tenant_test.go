@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
@@ -20,6 +19,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/memnet"
+	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
 
 func TestATenantIsRestoredIntoALivingFleet(t *testing.T) {
@@ -206,38 +207,36 @@ func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
 	for _, coordinator := range []string{"acme/0", "a", "other"} { // the tenant's own, somebody else's, and that of a direct transaction
 		t.Run(coordinator, func(t *testing.T) {
 			t.Parallel()
-			a := newTenant(t)
-			if coordinator != "other" {
-				lockInOrder(a.N)
-			}
-			leave := sync.OnceFunc(func() { close(a.Leave) })
-			defer leave()
-			outcome := make(chan error, 1)
-			go func() {
-				outcome <- group.Transact(a.Ctx, a.N, a.Add.On(coordinator, 0), a.Add.On("acme/1", -3), a.Add.On("acme/2", 3), a.Add.On("other", 1), a.Hold.On("other"))
-			}()
-			<-a.Entered
-			file, _ := backUp(t, a.N, view.BackupOptions{Selection: acme})
-			leave()
-			if err := <-outcome; errors.Is(err, group.ErrAborted) {
-				t.Skip("the machine is too busy:", err)
-			} else {
-				noErrors(t, err)
-			}
-			eventually(t, "the coordinator has finished", func() bool {
-				s, err := a.N.GroupStatus(a.Ctx, coordinator)
-				return errors.Is(err, fleet.ErrNoGroup) || err == nil && s.Pending != nil && s.Pending.Ledger != nil && s.Pending.Ledger.Decisions == 0
-			})
-			a.Remove(0, 1, 2, 3)
-			restored(t, a.N, view.RestoreOptions{}, file)
-			a.Adds("acme/1", 0, 10) // it lacks the transaction, like all else after the backup
-			a.Adds("acme/2", 0, 10)
-			a.Adds("other", 0, 11) // once
+			testbed.InBubble(t, func(t *testing.T, _ *memnet.Network) {
+				a, last := newTenant(t), "other"
+				if coordinator == "other" {
+					last = "acme/2"
+				}
+				held, leave := holdPrepare(t, a.N, last, coordinator != "other")
+				outcome := make(chan error, 1)
+				go func() {
+					outcome <- group.Transact(a.Ctx, a.N, a.Add.On(coordinator, 0), a.Add.On("acme/1", -3), a.Add.On("acme/2", 3),
+						a.Add.On("other", 1))
+				}()
+				<-held
+				file, _ := backUp(t, a.N, view.BackupOptions{Selection: acme})
+				leave()
+				noErrors(t, <-outcome)
+				eventually(t, "the coordinator has finished", func() bool {
+					s, err := a.N.GroupStatus(a.Ctx, coordinator)
+					return errors.Is(err, fleet.ErrNoGroup) || err == nil && s.Pending != nil && s.Pending.Ledger != nil && s.Pending.Ledger.Decisions == 0
+				})
+				a.Remove(0, 1, 2, 3)
+				restored(t, a.N, view.RestoreOptions{}, file)
+				a.Adds("acme/1", 0, 10) // it lacks the transaction, like all else after the backup
+				a.Adds("acme/2", 0, 10)
+				a.Adds("other", 0, 11) // once
 
-			a.N = fleettest.Start(t, 1, a.Jars).Node(0) // the same holds in a fleet without groups
-			restored(t, a.N, view.RestoreOptions{}, file)
-			a.Adds("acme/1", 0, 10)
-			a.Adds("other", 0, 0)
+				a.N = fleettest.Start(t, 1, a.Jars).Node(0) // the same holds in a fleet without groups
+				restored(t, a.N, view.RestoreOptions{}, file)
+				a.Adds("acme/1", 0, 10)
+				a.Adds("other", 0, 0)
+			})
 		})
 	}
 }

@@ -118,80 +118,96 @@ func lockInOrder(n *fleet.Node) {
 	n.LoseErrands(func(r protocol.Request) bool { return r.PreparesDirect() })
 }
 
-// startHeld begins a transaction that adds a coin to a and b, and returns while c prepares. outcome gets its error.
+// holdPrepare stops the next transaction at the prepare of a group, until leave is called. An ordered transaction stops
+// before that prepare, and a direct one after it. A step that waits would hold a mutex, and so stop virtual time.
+func holdPrepare(t *testing.T, n *fleet.Node, name string, ordered bool) (held <-chan struct{}, leave func()) {
+	reached, left := make(chan struct{}), make(chan struct{})
+	reach, leave := sync.OnceFunc(func() { close(reached) }), sync.OnceFunc(func() { close(left) })
+	t.Cleanup(leave)
+	if ordered {
+		lockInOrder(n)
+	}
+	n.WrapPrepares(name, ordered, func(post func()) {
+		if ordered {
+			defer post()
+		} else {
+			post()
+		}
+		reach()
+		<-left
+	})
+	return reached, leave
+}
+
+// startHeld begins a transaction that adds a coin to a and b, and returns before c prepares. outcome gets its error.
 func startHeld(ctx context.Context, t *testing.T) (j *jars, n *fleet.Node, leave func(), outcome chan error) {
 	j = newJars(group.DefineObject[jar], "jar", 0)
-	n, outcome, leave = fleettest.Start(t, 1, j).Node(0), make(chan error, 1), sync.OnceFunc(func() { close(j.Leave) })
-	t.Cleanup(leave)
-	lockInOrder(n)
+	n, outcome = fleettest.Start(t, 1, j).Node(0), make(chan error, 1)
+	held, leave := holdPrepare(t, n, "c", true)
 	for _, name := range []string{"a", "b", "c"} {
 		if err := n.AddConsensusGroup(ctx, name, 1, j); err != nil {
 			t.Fatal(err)
 		}
 	}
-	go func() { outcome <- group.Transact(ctx, n, j.Add.On("a", 1), j.Add.On("b", 1), j.Hold.On("c")) }()
-	<-j.Entered
+	go func() { outcome <- group.Transact(ctx, n, j.Add.On("a", 1), j.Add.On("b", 1), j.Add.On("c", 0)) }()
+	<-held
 	return j, n, leave, outcome
 }
 
 // Hazard 231: a query reads a participant whose transaction may be committed already.
 func TestHazard231_QueriesWaitForTheDecision(t *testing.T) {
 	t.Parallel()
-	ctx := patiently(t)
-	j, n, leave, outcome := startHeld(ctx, t)
-	brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-	defer cancel()
-	if got, err := j.Get.Call(brief, n, "b"); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a query of a locked participant: %+v, %v", got, err)
-	}
-	if got, err := j.Get.Call(ctx, n, "b", group.Local()); got.Coins != 0 || err != nil {
-		t.Errorf("a local query: %+v, %v", got, err)
-	}
-	leave()
-	want := 1
-	if err := <-outcome; errors.Is(err, group.ErrAborted) { // on a very busy machine
-		want = 0
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := j.Get.Call(ctx, n, "b"); got.Coins != want || err != nil {
-		t.Errorf("after the transaction: %+v, %v", got, err)
-	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		ctx := patiently(t)
+		j, n, leave, outcome := startHeld(ctx, t)
+		brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+		if got, err := j.Get.Call(brief, n, "b"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a query of a locked participant: %+v, %v", got, err)
+		}
+		if got, err := j.Get.Call(ctx, n, "b", group.Local()); got.Coins != 0 || err != nil {
+			t.Errorf("a local query: %+v, %v", got, err)
+		}
+		leave()
+		noErrors(t, <-outcome)
+		if got, err := j.Get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
+			t.Errorf("after the transaction: %+v, %v", got, err)
+		}
+	})
 }
 
 func TestRemovingTheCoordinatorAbortsItsTransaction(t *testing.T) {
 	t.Parallel()
-	ctx := patiently(t)
-	j, n, leave, outcome := startHeld(ctx, t)
-	if err := n.RemoveConsensusGroup(ctx, "a"); err != nil {
-		t.Fatal(err)
-	}
-	leave()
-	if err := <-outcome; err == nil {
-		t.Error("the transaction has succeeded")
-	}
-	if got, err := j.Add.Call(ctx, n, "b", 10); got != 10 || err != nil {
-		t.Errorf("the participant: %d, %v", got, err)
-	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		ctx := patiently(t)
+		j, n, leave, outcome := startHeld(ctx, t)
+		if err := n.RemoveConsensusGroup(ctx, "a"); err != nil {
+			t.Fatal(err)
+		}
+		leave()
+		if err := <-outcome; err == nil {
+			t.Error("the transaction has succeeded")
+		}
+		if got, err := j.Add.Call(ctx, n, "b", 10); got != 10 || err != nil {
+			t.Errorf("the participant: %d, %v", got, err)
+		}
+	})
 }
 
 func TestRemovingAPreparedParticipantLeavesTheOthersTheirDecision(t *testing.T) {
 	t.Parallel()
-	ctx := patiently(t)
-	j, n, leave, outcome := startHeld(ctx, t)
-	if err := n.RemoveConsensusGroup(ctx, "b"); err != nil {
-		t.Fatal(err)
-	}
-	leave()
-	want := 11
-	if err := <-outcome; errors.Is(err, group.ErrAborted) { // on a very busy machine
-		want = 10
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := j.Add.Call(ctx, n, "a", 10); got != want || err != nil {
-		t.Errorf("the coordinator: %d, %v", got, err)
-	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		ctx := patiently(t)
+		j, n, leave, outcome := startHeld(ctx, t)
+		if err := n.RemoveConsensusGroup(ctx, "b"); err != nil {
+			t.Fatal(err)
+		}
+		leave()
+		noErrors(t, <-outcome)
+		if got, err := j.Add.Call(ctx, n, "a", 10); got != 11 || err != nil {
+			t.Errorf("the coordinator: %d, %v", got, err)
+		}
+	})
 }
 
 func TestAMessageThatCannotBeDeliveredIsShownAndCanBeCanceled(t *testing.T) {
