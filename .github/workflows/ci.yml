@@ -13,13 +13,28 @@ permissions:
 
 jobs:
   # Each change gets the checks of .ci/run. The nightly run, or one started by hand, searches for new bugs with .ci/search.
+  # Its parts are separate jobs, because together they may take longer than one job can.
+  plan:
+    runs-on: ubuntu-24.04
+    outputs:
+      parts: ${{ steps.list.outputs.parts || '["checks"]' }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: echo "parts=$(.ci/search --list | jq -Rnc '[inputs | split(" ")[0]]')" >>"$GITHUB_OUTPUT"
   test:
+    needs: plan
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.plan.outputs.parts) }}
     runs-on: ubuntu-24.04
     # The scripts install Debian's packages, and the tests create network namespaces and loop devices.
     container:
       image: golang:1.26-bookworm
       options: --privileged
-    timeout-minutes: 300
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
         with:
@@ -44,4 +59,4 @@ jobs:
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
           .ci/install
-          .ci/search 60
+          .ci/search 60 ${{ matrix.part }}
