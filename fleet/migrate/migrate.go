@@ -21,7 +21,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // Options of [Release1].
@@ -229,5 +229,5 @@ func (m *migration) convert(ctx context.Context, g *release1.Group) (backup.Grou
 	} else {
 		m.result.Groups++
 	}
-	return described, engine.NewStateAt(bytes.NewReader(state.Machine), state.Time), nil
+	return described, rsm.NewStreamAt(bytes.NewReader(state.Machine), state.Time), nil
 }

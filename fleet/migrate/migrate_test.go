@@ -32,7 +32,6 @@ import (
 	"github.com/raftfleet/raftfleet/group/kv"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/daemon/builtin"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -118,7 +117,7 @@ func states(t *testing.T, dirs []string, o migrate.Options) map[string]string {
 	r := must(backup.NewReader(bytes.NewReader(must(os.ReadFile(file)))))
 	for g, err := r.Next(); err != io.EOF; g, err = r.Next() {
 		check(err)
-		all[fmt.Sprint(g.Name, g.Kept)] = string(must(io.ReadAll(must(engine.MachineState(r)))))
+		all[fmt.Sprint(g.Name, g.Kept)] = string(must(io.ReadAll(must(rsm.MachineState(r)))))
 	}
 	return all
 }

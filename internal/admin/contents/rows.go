@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
@@ -38,9 +38,11 @@ func (rd *Reader) Rows(ctx context.Context, name string, f view.RowFilter, allow
 	if err == nil {
 		err = allow(found.Type)
 	}
-	var stored engine.StoredRows
+	var stored applier.StoredRows
 	if err == nil && found.Group != 0 {
-		r := engine.RowsRequest{Table: f.Table, After: f.After, Reverse: f.Reverse, Limit: min(cmp.Or(f.Limit, usualRows), mostRows)}
+		r := applier.RowsRequest{
+			Table: f.Table, After: f.After, Reverse: f.Reverse, Limit: min(cmp.Or(f.Limit, usualRows), mostRows),
+		}
 		r.Index, r.Key = f.Index, f.Key
 		found.Type, stored, err = rd.readRows(ctx, name, r, allow)
 		if err == nil && !stored.Searched && (f.Index != "" || f.Key != "") {
@@ -84,7 +86,7 @@ func isStream(t *tables.Table) bool { return strings.HasPrefix(t.KeyShape, table
 var ErrNoTable = fmt.Errorf("%w: there is no table or stream", group.ErrInvalidArgument)
 
 // showRows adds the tables that the object has never written. table is empty for the list of all.
-func showRows(schema *tables.Schema, stored engine.StoredRows, table string) (view.GroupRows, error) {
+func showRows(schema *tables.Schema, stored applier.StoredRows, table string) (view.GroupRows, error) {
 	all := stored.Tables
 	find := func(name string) int {
 		return slices.IndexFunc(all, func(info tables.Info) bool { return info.Name == name })
@@ -114,7 +116,9 @@ func showRows(schema *tables.Schema, stored engine.StoredRows, table string) (vi
 }
 
 // readRows asks the leader of a group.
-func (rd *Reader) readRows(ctx context.Context, name string, r engine.RowsRequest, allow func(typeName string) error) (typeName string, stored engine.StoredRows, err error) {
+func (rd *Reader) readRows(
+	ctx context.Context, name string, r applier.RowsRequest, allow func(typeName string) error,
+) (typeName string, stored applier.StoredRows, err error) {
 	err = rd.Router.AtLeader(ctx, name, func(ctx context.Context, route cache.Route) error {
 		if err := allow(route.Type); err != nil {
 			return err
@@ -131,7 +135,7 @@ func (rd *Reader) readRows(ctx context.Context, name string, r engine.RowsReques
 
 // readWithoutRows is control.States.ReadMachine, but takes no snapshot of an object with tables.
 func (rd *Reader) readWithoutRows(ctx context.Context, name string, allow func(typeName string) error) (control.MachineState, error) {
-	typeName, stored, err := rd.readRows(ctx, name, engine.RowsRequest{State: true}, allow)
+	typeName, stored, err := rd.readRows(ctx, name, applier.RowsRequest{State: true}, allow)
 	s := control.MachineState{Type: typeName, Index: stored.Index, Bytes: stored.State}
 	if err != nil || len(s.Bytes) > 0 {
 		return s, err

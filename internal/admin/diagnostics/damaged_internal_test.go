@@ -6,7 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -39,7 +39,7 @@ func TestANodeIsNotReadyInAnyStepOfARebuild(t *testing.T) {
 	}
 	fails("a panic")
 	waits("a bug, which no waiting mends", 0)
-	fails(engine.ErrSetBack.Error())
+	fails(damage.ErrSetBack.Error())
 	waits("the member has failed", 1)
 	table.problems = nil
 	target(reach(), placement.Cause{Kind: placement.Damaged, From: 3}, 1, 2)
@@ -71,7 +71,7 @@ func TestAFailedMajorityIsAProblemAlsoWhileItsLeaderSleeps(t *testing.T) {
 
 func TestNobodyIsToldToWaitForARebuildWithoutAMajority(t *testing.T) {
 	failed := func(group string) view.Problem {
-		return view.Problem{Kind: "member_failed", Thing: group, Remedy: failedRemedy("n3", engine.ErrSetBack.Error())}
+		return view.Problem{Kind: "member_failed", Thing: group, Remedy: failedRemedy("n3", damage.ErrSetBack.Error())}
 	}
 	p := withoutFutileWaits([]view.Problem{failed("lost"), failed("well"), withFailedMembers("lost", 3, []string{"n2", "n3"}, nil)})
 	if strings.Contains(p[0].Remedy, "wait") || !strings.HasPrefix(p[0].Remedy, "the member cannot be rebuilt") || p[1] != failed("well") {

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -225,7 +226,7 @@ func failedRemedy(node, reason string) string {
 	switch {
 	case names(protocol.ErrDiffers):
 		return "fix the type (a test with package grouptest finds the bug); " + rebuilt
-	case names(engine.ErrSetBack):
+	case names(damage.ErrSetBack):
 		return "wait: " + rebuilt + "; if the group has no other members, restore it from a backup"
 	case names(store.ErrCorrupt), names(wal.ErrCorrupt), names(consensus.ErrInvalidStart):
 		return "check the disk of node " + node + "; " + rebuilt + "; if the group has no other members, restore it from a backup"

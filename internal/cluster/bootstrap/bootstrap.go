@@ -25,6 +25,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
@@ -224,7 +225,8 @@ func (b *Bootstrap) enter(ctx context.Context, zone string) error {
 		if info, _ := b.Directory.Info(of); ctx.Err() == nil && errors.Is(err, consensus.ErrDiverged) && b.renewed.Equal(renewed) && (b.isAhead(info) || b.isDamaged(of)) {
 			continue // the next attempt decides about a member that was restored ahead of the fleet, or replaces it
 		}
-		if foundLate := err != nil && ctx.Err() == nil && b.renewed.Equal(renewed) && b.isDamaged(of) && engine.IsDamage(err); !foundLate && !errors.Is(err, errReplaced) {
+		foundLate := err != nil && ctx.Err() == nil && b.renewed.Equal(renewed) && b.isDamaged(of) && damage.Is(err)
+		if !foundLate && !errors.Is(err, errReplaced) {
 			return err
 		}
 	}
@@ -293,7 +295,7 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 				}
 			}
 		}
-		if info, _ := b.Directory.Info(of); engine.IsDamage(info.Failed) || errors.Is(info.Failed, binfmt.ErrUnknownVersion) {
+		if info, _ := b.Directory.Info(of); damage.Is(info.Failed) || errors.Is(info.Failed, binfmt.ErrUnknownVersion) {
 			return info.Failed // the copy changes no more
 		}
 		if err := b.Exec.Await(ctx, damageCheck, changed); err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -20,13 +20,13 @@ const damageCheck = 200 * time.Millisecond
 
 func (b *Bootstrap) isDamaged(of ident.GroupID) bool {
 	info, _ := b.Directory.Info(of)
-	return engine.IsDamage(info.Failed) || info.Failed != nil && info.Member == ident.MemberID(b.discarded.Load())
+	return damage.Is(info.Failed) || info.Failed != nil && info.Member == ident.MemberID(b.discarded.Load())
 }
 
 // needsNewMember reports whether this node must not use its member of a catalog: it is damaged, or node.db may have lost its record.
 func (b *Bootstrap) needsNewMember(of ident.GroupID) bool {
 	_, hosted := b.Directory.Info(of)
-	return b.isDamaged(of) || !hosted && b.Lifecycle.Trust() == engine.TrustNone
+	return b.isDamaged(of) || !hosted && b.Lifecycle.Trust() == damage.TrustNone
 }
 
 // renewMember gives this registered node a new member of the catalog, and returns the node as it is then. Only a node that was

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/storage/rollback"
 )
 
@@ -35,9 +35,9 @@ func (b *Bootstrap) MarkSetBack() error {
 	b.Lifecycle.SetWitness(b.Guard)
 	switch {
 	case found != rollback.None:
-		b.Lifecycle.SetTrust(engine.TrustNone)
+		b.Lifecycle.SetTrust(damage.TrustNone)
 	case own.Number > 1:
-		b.Lifecycle.SetTrust(engine.TrustNoLead)
+		b.Lifecycle.SetTrust(damage.TrustNoLead)
 	}
 	if b.Restored != "" {
 		accepted, err := b.Lifecycle.AcceptSetBack(b.Exec)
@@ -66,6 +66,6 @@ func (b *Bootstrap) AllRecorded() error {
 			return err
 		}
 	}
-	b.Lifecycle.SetTrust(engine.TrustNew)
+	b.Lifecycle.SetTrust(damage.TrustNew)
 	return nil
 }

@@ -171,7 +171,7 @@ func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.Gro
 	if err != nil {
 		return errors.Join(fmt.Errorf("read this node's copy of the catalog: %w", err), ctl.Lifecycle.Destroy(id))
 	}
-	state, err := engine.MachineState(stream)
+	state, err := rsm.MachineState(stream)
 	if err == nil {
 		err = ctl.loadCatalog(ctx, id, catalog.Position{Catalog: of, Index: s.Index}, state)
 	}

@@ -21,8 +21,8 @@ import (
 // group serve under its name, and removes the group that it replaces. If anything fails before that, the group is removed, by this
 // node or by the planner, and nothing else has changed.
 
-// AddWithState adds a group that begins with a state of any size. state is a stream that ReadState or engine.NewState returned. It is
-// read once, also if AddWithState fails. It works on nodes without a copy of the catalog too.
+// AddWithState adds a group that begins with a state of any size. state is a stream that ReadState or rsm.NewStream
+// returned. It is read once, also if AddWithState fails. It works on nodes without a copy of the catalog too.
 //
 // The new group has a new GroupID, and no command id of the past is valid in it. The error is catalog.ErrGroupExists if a group has the
 // name, also if that was added while the state moved.

@@ -19,7 +19,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/placement"
@@ -58,7 +57,7 @@ func (ctl *Groups) addWith(ctx context.Context, r *NewGroup) error {
 		state := bufio.NewReader(r.State)
 		if _, err := state.Peek(1); err != io.EOF {
 			r.MadeHere = true
-			return ctl.AddWithState(ctx, r.AddRequest, engine.NewState(state))
+			return ctl.AddWithState(ctx, r.AddRequest, rsm.NewStream(state))
 		}
 	}
 	if r.Restore {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -50,7 +49,7 @@ func (ctl *States) ReadMachine(ctx context.Context, name string, limit int64, al
 			if h.Sealed != 0 { // it may be an archive, and another group may have the name
 				return fmt.Errorf("group %q: %w", name, protocol.ErrRemoved)
 			}
-			machine, err := engine.MachineState(state)
+			machine, err := rsm.MachineState(state)
 			if err == nil {
 				s = MachineState{Type: route.Type, Index: h.Index}
 				s.Bytes, err = io.ReadAll(io.LimitReader(machine, limit))

@@ -9,7 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -102,7 +102,8 @@ func (ctl *Configs) updateAsLeader(ctx context.Context, r UpdateRequest) (moved 
 	}
 	next, err := rsm.DecodeConfig(r.Config)
 	if err == nil {
-		err = engine.CheckChange(r.Name, was.WithDefaults(), next.WithDefaults(), ctl.Versions.FleetHas(feature.LeaseChanges))
+		err = durable.CheckLeaseChange(r.Name, was.WithDefaults(), next.WithDefaults(),
+			ctl.Versions.FleetHas(feature.LeaseChanges))
 	}
 	if err == nil {
 		_, err = ctl.Calls.Committed(ctx, r.Group) // the catalog must not record what a group without a quorum cannot take

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -91,7 +92,7 @@ func (r *run) advance(ctx context.Context, c *catalog.Machine, m *member, noGoal
 		return r.Maintenance.CompactTo(ctx, m.group, m.saved)
 	case errors.Is(err, protocol.ErrEnded) && g.Phase == catalog.Archived:
 		return nil
-	case errors.Is(err, erasure.ErrBehind), engine.IsDamage(err): // a damaged member fails when it is loaded, and is rebuilt
+	case errors.Is(err, erasure.ErrBehind), damage.Is(err): // a damaged member fails when it is loaded, and is rebuilt
 		r.Maintenance.SeekLeader(m.group)
 	case errors.Is(err, erasure.ErrKeepsCopy) && r.Clock.Cut()%2 == 0:
 		r.endCut(ctx, g)

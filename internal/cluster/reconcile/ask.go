@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -135,7 +136,7 @@ func (r *Reconciler) sizes(ctx context.Context, c *catalog.Machine, groups []ide
 	return sizes
 }
 
-// damagedMember is a member that never serves again, see engine.IsDamage. The planner replaces it.
+// damagedMember is a member that never serves again, see damage.Is. The planner replaces it.
 type damagedMember struct {
 	Group  ident.GroupID
 	Member ident.MemberID
@@ -146,7 +147,9 @@ const maxDamaged = 4096
 
 // damagedHere returns the damaged members of this node. If there are too many, it returns another part each time: some cannot be replaced.
 func (r *Reconciler) damagedHere() (out []damagedMember) {
-	for _, info := range r.Directory.ActiveIf(func(info *engine.Info) bool { return engine.IsDamage(info.Failed) && !info.Group.IsCatalog() }) {
+	for _, info := range r.Directory.ActiveIf(func(info *engine.Info) bool {
+		return damage.Is(info.Failed) && !info.Group.IsCatalog()
+	}) {
 		out = append(out, damagedMember{info.Group, info.Member})
 	}
 	if len(out) <= maxDamaged {

@@ -12,6 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/resting"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -42,7 +44,7 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 		changed, caughtUp := r.Catalog.Changed(), r.caughtUp.Load()
 		if c := r.Catalog.Current(); c != nil && c.Reaches(floor.last) {
 			d.lacks = floor.lackedBy(c)
-			confirms := caughtUp && r.Lifecycle.Trust() != engine.TrustNew
+			confirms := caughtUp && r.Lifecycle.Trust() != damage.TrustNew
 			if confirms {
 				d.failed(r.Exec.Now()) // so that everything is compared
 			}
@@ -73,7 +75,7 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 
 // catchUpOnce sets caughtUp. Until then, a member that the catalog lists for this node may have run here before, although it has no record.
 func (r *Reconciler) catchUpOnce(ctx context.Context) {
-	for r.Lifecycle.Trust() != engine.TrustNew {
+	for r.Lifecycle.Trust() != damage.TrustNew {
 		changed := r.Catalog.Changed()
 		if r.Catalog.Current() != nil && r.Router.CatchUp(ctx) == nil {
 			r.caughtUp.Store(true)
@@ -88,7 +90,7 @@ func (r *Reconciler) catchUpOnce(ctx context.Context) {
 
 // confirmRecorded calls AllRecorded, and returns the new floor. A store that was set back has forgotten the last removals.
 func (r *Reconciler) confirmRecorded(c *catalog.Machine, floor removals) (removals, error) {
-	if r.Lifecycle.Trust() == engine.TrustNone {
+	if r.Lifecycle.Trust() == damage.TrustNone {
 		next := floor.at(c, c.Seen())
 		if err := r.saveReconciled(next); err != nil {
 			return floor, err
@@ -175,7 +177,7 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c *catalog.Machine, do to
 	// The first members of new groups do not wait for the seeds of the others.
 	joining := slices.DeleteFunc(slices.Clone(do.start), func(s engine.Spec) bool { return s.IsInitial() })
 	err = r.startMembers(slices.DeleteFunc(do.start, func(s engine.Spec) bool { return !s.IsInitial() }), nil)
-	var seeds map[ident.GroupID]*engine.Seed
+	var seeds map[ident.GroupID]*resting.Seed
 	if sources := r.seedSources(c, joining); len(sources) > 0 {
 		defer r.Lifecycle.ExpectSeeds()()
 		seeds = r.fetchSeeds(ctx, sources)
@@ -184,7 +186,7 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c *catalog.Machine, do to
 }
 
 // startMembers starts members, with their seeds if they have any.
-func (r *Reconciler) startMembers(specs []engine.Spec, seeds map[ident.GroupID]*engine.Seed) error {
+func (r *Reconciler) startMembers(specs []engine.Spec, seeds map[ident.GroupID]*resting.Seed) error {
 	defer r.started.Raise()
 	return r.Exec.Each(len(specs), max(parallelStarts, min(len(seeds), batchGroups)), func(i int) error {
 		spec := specs[i]

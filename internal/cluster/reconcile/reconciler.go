@@ -56,7 +56,7 @@ type Config struct {
 	// CatalogChanged is called with this node's copy after it has changed. It must not block.
 	CatalogChanged func(*catalog.Machine)
 	// AllRecorded is called when the host has every member that the catalog listed for it before the node started, unless the host
-	// has engine.TrustNew.
+	// has damage.TrustNew.
 	AllRecorded func() error
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/resting"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
@@ -39,7 +40,9 @@ func (r *Reconciler) seedSources(c *catalog.Machine, starts []engine.Spec) map[i
 }
 
 // fetchSeeds returns the newest seed that the sources have of each group.
-func (r *Reconciler) fetchSeeds(ctx context.Context, sources map[ident.NodeID][]ident.GroupID) map[ident.GroupID]*engine.Seed {
+func (r *Reconciler) fetchSeeds(
+	ctx context.Context, sources map[ident.NodeID][]ident.GroupID,
+) map[ident.GroupID]*resting.Seed {
 	ctx, cancel := r.Exec.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	var nodes []ident.NodeID
@@ -49,14 +52,14 @@ func (r *Reconciler) fetchSeeds(ctx context.Context, sources map[ident.NodeID][]
 			nodes, requests = append(nodes, node), append(requests, rpc.EncodeRequest(rpc.OpSeeds, groups))
 		}
 	}
-	answers := make([][]engine.Seed, len(nodes))
+	answers := make([][]resting.Seed, len(nodes))
 	_ = r.Exec.Each(len(nodes), parallelFetches, func(i int) error {
-		if seeds, err := rpc.Decoded[[]engine.Seed](r.Client.Ask(ctx, nodes[i], requests[i])); err == nil {
+		if seeds, err := rpc.Decoded[[]resting.Seed](r.Client.Ask(ctx, nodes[i], requests[i])); err == nil {
 			answers[i] = seeds
 		}
 		return nil
 	})
-	newest := make(map[ident.GroupID]*engine.Seed)
+	newest := make(map[ident.GroupID]*resting.Seed)
 	for _, seeds := range answers {
 		for i := range seeds {
 			if seed, other := &seeds[i], newest[seeds[i].Group]; other == nil || other.Snapshot.Index < seed.Snapshot.Index {
@@ -68,7 +71,7 @@ func (r *Reconciler) fetchSeeds(ctx context.Context, sources map[ident.NodeID][]
 }
 
 // serveSeeds answers rpc.OpSeeds.
-func (r *Reconciler) serveSeeds(groups []ident.GroupID) ([]engine.Seed, error) {
+func (r *Reconciler) serveSeeds(groups []ident.GroupID) ([]resting.Seed, error) {
 	if len(groups) > seedsAtOnce {
 		return nil, rpc.ErrMalformedRequest
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -127,7 +128,7 @@ func (q *routedQueries) ask(g ident.GroupID, caller cancellation.Caller, query t
 	})
 }
 
-func (q *routedQueries) answer(j *queryJob, substitute engine.Substitute) {
+func (q *routedQueries) answer(j *queryJob, substitute watchdog.Substitute) {
 	s := q.server
 	if err := j.caller.Left(); err != nil {
 		j.reply(answerUnlessLeft(nil, err))

@@ -91,7 +91,7 @@ func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err, cause error) err
 
 func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, offer applier.Deferrer) {
 	m, info := (*member)(e), e.info.Load()
-	asleep := info.Asleep && !info.awaitsTurn && !m.recallsBehind() // else the next start must look whether all members have everything
+	asleep := info.Asleep && !info.AwaitsTurn && !m.recallsBehind() // else the next start must look whether all members have everything
 	asleep = asleep && m.host.ctx.Err() == nil                      // a member that is in memory at Close is loaded by the next start, as without this snapshot
 	if asleep && m.applier.UnloadAfter() > 0 && !m.applier.Leadership.HasEffects() {
 		mark = m.applier.MarkAt(index)

@@ -19,7 +19,7 @@ func (h *Health) Links() *links.View { return h.links.View() }
 // checkLinks judges the links, and logs when one begins or ceases to be avoided.
 func (h *Health) checkLinks(now int64, round *liveness.Round) {
 	before := h.Links()
-	if !h.config.Manual && len(round.All) > 0 && h.waits.grew() {
+	if !h.config.Manual && len(round.All) > 0 && h.waits.Grew() {
 		h.links.NoteBusy(now)
 	}
 	h.links.Check(now, round.All, round.Down)

@@ -11,20 +11,14 @@ import (
 )
 
 // checksums sends a member's checksums, and compares those of all members while it leads.
-type checksums struct{ audit *leaderAudit }
-
-// leaderAudit is the audit of one leadership.
-type leaderAudit struct {
-	audit.Audit
-	divided string // see Info.Divided
-}
+type checksums struct{ audit *audit.Audit }
 
 // beginAudit begins an audit with each leadership.
 func (cs *checksums) beginAudit(m *member) {
 	if m.role != consensus.Leader {
 		cs.audit = nil
 	} else if cs.audit == nil || cs.audit.Term() != m.term {
-		cs.audit = &leaderAudit{Audit: audit.New(m.term, m.core.LastIndex(), m.loop.now())}
+		cs.audit = new(audit.New(m.term, m.core.LastIndex(), m.loop.now()))
 	}
 }
 
@@ -132,13 +126,13 @@ func (cs *checksums) compare(m *member, c audit.Checksum) {
 }
 
 func (cs *checksums) setDivided(m *member, why string) {
-	if cs.audit.divided == why {
+	if cs.audit.WhyDivided == why {
 		return
 	}
-	if cs.audit.divided == "" {
+	if cs.audit.WhyDivided == "" {
 		m.host.log.Error("the states of the members differ, and no majority has the same state", "group", m.spec.Name, "reason", why)
 	}
-	cs.audit.divided = why
+	cs.audit.WhyDivided = why
 	m.publish()
 }
 

@@ -56,7 +56,9 @@ func (c *cluster) checkSoon() {
 	if m := c.host(c.leader(g1)).member(g1); m != nil {
 		m.loop.callWait(func() {
 			if m.running() && m.checksums.audit != nil && m.checksums.audit.IdleFor(m.appliedAt, m.loop.now()) >= audit.IdleTime(m.applier.Config().SleepAfter) { // so the last check has had time
-				m.checksums.audit.Audit = audit.New(m.term, 0, 0)
+				fresh := audit.New(m.term, 0, 0)
+				fresh.WhyDivided = m.checksums.audit.WhyDivided
+				*m.checksums.audit = fresh
 				m.checksums.audit.IdleSince(m.appliedAt, 0)
 				if m.core.Asleep() {
 					m.core.Wake()

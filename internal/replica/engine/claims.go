@@ -39,7 +39,7 @@ func (e *evaluation) confirm(done *trial.Evaluation, cut uint64) {
 	}
 	m.loop.call(func() {
 		if m.queue.evaluation == e {
-			m.reads.raiseBarrier(m, e)
+			m.reads.RaiseBarrier((*reader)(m), e, m.queue.evaluation)
 			e.claim(done, cut)
 		}
 	})
@@ -128,11 +128,11 @@ func (r *trialRun) checkClaims(grant ReadGrant, answer []byte) {
 	if r.verdicts == nil {
 		r.verdicts = new(globalindex.Verdicts)
 	}
-	grant.member.host.config.Indexes.Confirm(r.claims, r.verdicts, func() {
+	grant.Member.host.config.Indexes.Confirm(r.claims, r.verdicts, func() {
 		if r.verdicts.Again {
 			r.granted(grant, nil)
 		} else {
-			r.answer(grant.member, answer, nil)
+			r.answer(grant.Member, answer, nil)
 		}
 	})
 }

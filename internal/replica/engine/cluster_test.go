@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -153,23 +155,26 @@ func (c *cluster) stop(id ident.NodeID) {
 func (h *Host) checkRoster(t *testing.T) {
 	v := h.members.View()
 	defer v.Close()
-	h.Directory.roster.mu.Lock()
-	defer h.Directory.roster.mu.Unlock()
-	active, leaders := 0, 0
+	want, leaders := make(map[ident.GroupID]*Info), 0
+	got := make(map[ident.GroupID]*Info)
+	active := h.Directory.roster.View()
+	defer active.Close()
+	counted, _ := active.Count()
 	for _, m := range v.Loaded() {
 		g, info := m.spec.Group, m.info.Load()
 		if info.Role == consensus.Leader && !info.Ended() && !g.IsCatalog() {
 			leaders++
 		}
-		if info.Asleep && info.Failed == nil && info.Divided == "" {
-			continue
-		}
-		if active++; h.Directory.roster.active[g] != m {
-			t.Errorf("the roster lacks group %s: %+v", g, info)
+		if !info.Asleep || info.Failed != nil || info.Divided != "" {
+			want[g] = info
 		}
 	}
-	if len(h.Directory.roster.active) != active || h.Directory.roster.leaders != leaders {
-		t.Errorf("the roster has %d active members, want %d, and %d leaders, want %d", len(h.Directory.roster.active), active, h.Directory.roster.leaders, leaders)
+	active.AppendIf(nil, func(info *Info) bool {
+		got[info.Group] = info
+		return false
+	})
+	if !maps.Equal(got, want) || counted != leaders {
+		t.Errorf("the roster has the active members %v, want %v, and %d leaders, want %d", got, want, counted, leaders)
 	}
 }
 
@@ -486,7 +491,7 @@ func (m *member) applierHas(index uint64) (has bool) {
 // Query answers a linearizable query from this node's member, which must lead.
 func (h *Calls) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, error) {
 	for {
-		grant, err := h.awaitGrant(ctx, g, readQuery)
+		grant, err := h.awaitGrant(ctx, g, reads.Query)
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -34,22 +35,22 @@ func TestHazard139_AFollowerThatLacksWhatItAcknowledgedStops(t *testing.T) {
 	if err := errors.Join(h.failure(), heartbeat(5, 13), heartbeat(4, 14)); err != nil {
 		t.Fatal(err)
 	}
-	if err := heartbeat(5, 14); !errors.Is(err, ErrSetBack) {
+	if err := heartbeat(5, 14); !errors.Is(err, damage.ErrSetBack) {
 		t.Fatalf("it has entries up to 13, hears that it acknowledged 14, and its failure is %v", err)
 	}
 	h.fs.Crash(nil)
 	h.boot()
-	if err := h.failure(); !errors.Is(err, ErrSetBack) {
+	if err := h.failure(); !errors.Is(err, damage.ErrSetBack) {
 		t.Fatalf("after a restart its failure is %v", err)
 	}
 }
 
 // A first leader sends entries before its disk shows anything. So after a restart, a member without a record may have led term 1.
 func TestHazard139_AMemberWithoutARecordIsTrustedAsTold(t *testing.T) {
-	for trust, want := range map[Trust]struct {
+	for trust, want := range map[damage.Trust]struct {
 		leads  bool
 		failed error
-	}{TrustNew: {leads: true}, TrustNoLead: {}, TrustNone: {failed: ErrSetBack}} {
+	}{damage.TrustNew: {leads: true}, damage.TrustNoLead: {}, damage.TrustNone: {failed: damage.ErrSetBack}} {
 		h := newByHand(t)
 		h.Lifecycle.SetTrust(trust)
 		if err := h.Lifecycle.Start(oneOfThree, nil); err != nil {
@@ -70,11 +71,11 @@ func (n newFrom) NeverHad(g ident.GroupID) bool { return g >= ident.GroupID(n) }
 
 // Nothing could rebuild the only member of a group that is placed while its node deals with an old node.db.
 func TestHazard139_TheOnlyMemberOfANewGroupStartsAfterASetBack(t *testing.T) {
-	for first, want := range map[ident.GroupID]error{g1: nil, g1 + 1: ErrSetBack} {
+	for first, want := range map[ident.GroupID]error{g1: nil, g1 + 1: damage.ErrSetBack} {
 		h, alone := newByHand(t), oneOfThree
 		alone.InitialVoters = alone.InitialVoters[:1]
 		h.Lifecycle.SetWitness(newFrom(first))
-		h.Lifecycle.SetTrust(TrustNone)
+		h.Lifecycle.SetTrust(damage.TrustNone)
 		if err := h.Lifecycle.Start(alone, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +123,7 @@ func TestHazard140_ASnapshotThatMakesNoSenseIsDamaged(t *testing.T) {
 	rotten.rotten.Store(true)
 	h.kept = rotten
 	h.boot()
-	if err := h.failure(); !IsDamage(err) {
+	if err := h.failure(); !damage.Is(err) {
 		t.Fatalf("its failure is %v", err)
 	}
 }

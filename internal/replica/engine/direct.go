@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -49,10 +50,10 @@ func (c *directCoordinator) Confirm() {
 		return
 	}
 	q.confirming = true
-	m.reads.startRound(m, []func(ReadGrant, error){func(ReadGrant, error) { // a member that no longer leads refuses the proposals
+	m.reads.Add((*reader)(m), reads.Probe, func(ReadGrant, error) { // a member that no longer leads refuses the proposals
 		q.confirming = false
 		l.touch(m)
-	}}, readProbe)
+	})
 }
 
 // intercepts takes the proposals that do not join the queue because of direct transactions.

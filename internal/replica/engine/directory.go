@@ -5,68 +5,23 @@ import (
 	"context"
 	"math"
 	"slices"
-	"sync"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/roster"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
-// roster knows which members in memory are awake, have failed or differ from others, and how many lead. All others just sleep, and may be very
-// many. So whoever looks at a node again and again does not have to go through them.
-type roster struct {
-	mu      sync.Mutex
-	active  map[ident.GroupID]*member
-	leaders int // without the catalog and groups that have ended
-}
-
 // setInfo publishes what others may know about the member, and returns what was published before.
 func (m *member) setInfo(info *Info) (before *Info) {
-	r := &m.host.Directory.roster
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	before = m.info.Swap(info)
-	r.update(m)
-	return before
+	return m.host.Directory.roster.Publish(m.rosterEntry(), info)
 }
 
-// list is called when a member was added to shared.members, or has left it.
-func (r *roster) list(m *member, listed bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	m.listed = listed
-	r.update(m)
-}
-
-func (r *roster) update(m *member) {
-	info, g := m.info.Load(), m.spec.Group
-	if m.listed && (!info.Asleep || info.hasTrouble()) {
-		r.active[g] = m
-	} else if r.active[g] == m {
-		delete(r.active, g)
-	}
-	if leads := m.listed && info.Role == consensus.Leader && !info.Ended() && !g.IsCatalog(); leads != m.counted {
-		if m.counted = leads; leads {
-			r.leaders++
-		} else {
-			r.leaders--
-		}
-	}
-}
-
-// count returns how many members in memory lead, and how many are awake.
-func (r *roster) count() (leaders, awake int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, m := range r.active {
-		if !m.info.Load().Asleep {
-			awake++
-		}
-	}
-	return r.leaders, awake
+func (m *member) rosterEntry() roster.Entry {
+	return roster.Entry{Group: m.spec.Group, Info: &m.info, Place: &m.listing}
 }
 
 // ActiveIf is like LoadedIf, but leaves out the members that sleep, unless they have failed or differ from others. Its work does not depend on
@@ -79,30 +34,20 @@ func (h *Directory) ActiveIf(keep func(*Info) bool) (out []Info) {
 			out = append(out, info)
 		}
 	}
-	h.roster.mu.Lock()
+	active := h.roster.View()
 	v.Close()
-	out = h.roster.appendIf(out, keep)
-	h.roster.mu.Unlock()
+	out = active.AppendIf(out, keep)
+	active.Close()
 	return sortedByGroup(out)
 }
 
 // LeadingIf is ActiveIf for the members that lead. It does not visit stopped members, which are all members after a damaged log, so it is
 // cheap enough for each heartbeat.
 func (h *Directory) LeadingIf(keep func(*Info) bool) []Info {
-	h.roster.mu.Lock()
-	out := h.roster.appendIf(nil, func(info *Info) bool { return info.Role == consensus.Leader && keep(info) })
-	h.roster.mu.Unlock()
+	active := h.roster.View()
+	out := active.AppendIf(nil, func(info *Info) bool { return info.Role == consensus.Leader && keep(info) })
+	active.Close()
 	return sortedByGroup(out)
-}
-
-// appendIf needs the roster's lock.
-func (r *roster) appendIf(out []Info, keep func(*Info) bool) []Info {
-	for _, m := range r.active {
-		if info := m.info.Load(); keep(info) {
-			out = append(out, *info)
-		}
-	}
-	return out
 }
 
 func sortedByGroup(all []Info) []Info {
@@ -163,7 +108,7 @@ func (h *Directory) Usage(least traffic.Heavy) (u traffic.Usage) {
 	if space, err := h.wal.Space(); err == nil {
 		u.Disk, u.Free = space.Total, space.Free
 	}
-	rows := h.allRowBytes()
+	rows := h.disk.AllRowBytes()
 	u.RowReserve, u.HasRows, u.RefusesMoves = rowstore.Reserve(u.Disk), len(rows) > 0, h.disk.Rows.RefusesMoves()
 	v := h.members.View()
 	loaded := v.Loaded()
@@ -190,7 +135,7 @@ func (h *Directory) Size(g ident.GroupID) (int64, bool) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return u.Size + h.rowBytes(g, u.Common.Member), true
+		return u.Size + h.disk.RowBytes(g, u.Common.Member), true
 	case m == nil || m.info.Load().Failed != nil:
 		return 0, false
 	}

@@ -2,9 +2,6 @@ package engine
 
 import (
 	"context"
-	"math"
-	"sync/atomic"
-	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
@@ -70,46 +67,22 @@ func (h *Health) lacksSpace() bool { return h.wal.Full() || h.StoreFull() }
 // StoreFull reports whether the store lacks room for members and snapshots. The log may still have room then.
 func (h *Health) StoreFull() bool { return h.disk.Full() }
 
-// probeInterval is the least time between two probes of the disk.
-const probeInterval = 5 * time.Second
-
-// probeMember is a log that never exists. Deleting it writes a record and changes nothing.
-var probeMember = wal.Member{ID: math.MaxUint64}
-
-// diskProbe is the state of ProbeDisk.
-type diskProbe struct {
-	next    atomic.Int64 // monotonic time at which the next probe may begin; math.MaxInt64 while one runs
-	removed atomic.Bool
-}
-
 // ProbeDisk starts a check of the disk, unless there was one lately, and does not wait for it. The check writes to the log, so that
 // DiskHangs notices a hung disk on an idle node, and looks for the files of the log, see FilesRemoved.
 func (h *Maintenance) ProbeDisk() {
-	p := &h.probe
-	next := p.next.Load()
-	if h.config.Manual || h.exec.Monotonic() < next || !p.next.CompareAndSwap(next, math.MaxInt64) {
-		return
+	if !h.config.Manual && h.probe.Begin(h.exec.Monotonic()) {
+		h.background(func(context.Context) { h.probe.Run(&h.disk, h.deleteLogs, h.log) })
 	}
-	h.background(func(context.Context) {
-		if !h.wal.Full() && h.wal.SyncAge() == 0 {
-			_ = h.deleteLogs([]wal.Member{probeMember}, true) // the next probe tries again
-		}
-		file := h.wal.Removed()
-		if known := p.removed.Swap(file != ""); file != "" && !known {
-			h.log.Error("a file of the log was deleted: the node is not ready, and loses its data when it stops; see fleetctl doctor", "file", file)
-		}
-		p.next.Store(h.exec.Monotonic() + int64(probeInterval))
-	})
 }
 
 // FilesRemoved reports whether the last probe found that files of the log were deleted. The node loses its data when it stops.
-func (h *Maintenance) FilesRemoved() bool { return h.probe.removed.Load() }
+func (h *Maintenance) FilesRemoved() bool { return h.probe.FilesRemoved() }
 
 // makeRoomForRows frees the space that the log and snapshots take from tables. The log would shrink by itself only when the volume is almost full,
 // long after tables have stopped growing.
 func (h *Maintenance) makeRoomForRows() {
 	level := h.disk.Rows.Level()
-	for _, k := range h.largeLogs() {
+	for _, k := range h.disk.LargeLogs() {
 		h.loader.withMember(k, func(m *member) {
 			m.log.shrinkLogUnless(m, func() bool { return level.KeepsLogFor(m.log.fillsLearner(m)) })
 		})
@@ -124,23 +97,6 @@ func (h *Maintenance) makeRoomForRows() {
 	for _, k := range h.disk.Rows.Members() {
 		h.lookAtRows(k) // fewer deleted rows are worth a snapshot now
 	}
-}
-
-// largeLogs returns the members with the most log, if their entries take a noticeable part of the space that tables leave free.
-func (h *Maintenance) largeLogs() []wal.Member {
-	space, err := h.wal.Space()
-	reserve := rowstore.Reserve(space.Total)
-	if err != nil || space.Log <= reserve/4 {
-		return nil
-	}
-	heaviest, bytes := h.wal.Heaviest(), int64(0)
-	for _, k := range heaviest {
-		bytes += h.wal.Bytes(k)
-	}
-	if bytes <= reserve/64 {
-		return nil
-	}
-	return heaviest
 }
 
 // withMember calls f with a member. It loads one that is unloaded, unless many are loading already.

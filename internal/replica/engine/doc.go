@@ -15,6 +15,11 @@
 //	liveness   which nodes are up, slow or full; the time of groups; which members tick, are quiet or sleep
 //	inflight   the callers and the memory of entries that are under way
 //	audit      the comparison of the members' checksums
+//	reads      the rounds of linearizable queries, their barrier, and grants under a lease
+//	roster     what members publish about themselves, and which of them are awake
+//	saving     the snapshots of members that are unloaded, or whose node closes
+//	damage     which members must not run because of their data
+//	cpu        the CPU time of the process, and its waits for a CPU
 //	routes     the node of each member of a group
 //	traffic    the load of groups, and trouble: what operators must know of them
 //
@@ -22,6 +27,8 @@
 //
 //	followers  unloaded members of objects that take entries without being loaded
 //	held       unloaded members that move in batches without being loaded
+//	resting    members that begin as unloaded ones, after a restart or from a seed
+//	progress   waiting until the members of a group have caught up
 //	queue      the proposals that wait for the next entry, and their order
 //	parked     direct transactions that wait for their participants
 //	erasure    the removal of deleted data from the node's files

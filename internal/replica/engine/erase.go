@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -29,7 +30,7 @@ func (h *Maintenance) erasureHost() erasure.Host {
 		Submit: func(ctx context.Context, loop int) (int, error) {
 			return ask(ctx, h.loops[loop], h.loops[loop].submitNow)
 		},
-		WentBack: func() bool { return Trust(h.trust.Load()) == TrustNone },
+		WentBack: func() bool { return h.judge.Trust() == damage.TrustNone },
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -56,7 +57,7 @@ func TestAnAnswerOutlastsItsLeaseButNotItsTerm(t *testing.T) {
 	c.eventually("an answer holds after its lease", func() bool {
 		var err error
 		leader = c.leader(g1)
-		grant, err = c.host(leader).Calls.awaitGrant(t.Context(), g1, readQuery)
+		grant, err = c.host(leader).Calls.awaitGrant(t.Context(), g1, reads.Query)
 		grant.LeaseUntil = 1
 		return err == nil && c.host(leader).Calls.Holds(t.Context(), grant)
 	})

@@ -42,7 +42,7 @@ func (h *Lifecycle) Hold(ctx context.Context, driver ident.NodeID, wanted []stor
 func (h *loader) heldHost() held.Host {
 	return held.Host{
 		Node: h.node, Ctx: h.ctx, Exec: h.exec, Log: h.wal, Disk: &h.disk, Peers: &h.health.peers, Behind: &h.health.behind,
-		Submit: h.submit, DeleteLogs: h.deleteLogs, CommitSnapshot: h.commitDeferred,
+		Submit: h.submit, DeleteLogs: h.deleteLogs, CommitSnapshot: h.saver.CommitDeferred,
 		Release: h.releaseHeld, Fold: h.fold, Deliver: h.deliver,
 		Elected: func(s *Spec, term uint64) {
 			if report := h.config.OnElected; report != nil {

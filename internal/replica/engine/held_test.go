@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/held"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -67,7 +68,7 @@ func TestHazard305_AHeldMemberThatLacksWhatItAcknowledgedStops(t *testing.T) {
 	}
 	c.eventually("the member fails", func() bool {
 		info, _ := c.host(follower).Directory.Info(g1)
-		return errors.Is(info.Failed, ErrSetBack)
+		return errors.Is(info.Failed, damage.ErrSetBack)
 	})
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/crashloop"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -160,8 +161,8 @@ type shared struct {
 	wal    *wal.Log
 	store  store.Store
 	disk   durable.Disk
-	trust  atomic.Int32 // a Trust
-	failed atomic.Bool  // the disk failed
+	judge  damage.Judge
+	failed atomic.Bool // the disk failed
 
 	loops           []*eventLoop
 	applyWorkers    *workers.Pool
@@ -208,7 +209,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	}
 	h.Health.peers.Init(c.Node)
 	h.Health.links = cmp.Or(c.Links, links.New(c.Node))
-	h.members.Init(h.closed.Load, h.Directory.roster.list)
+	h.members.Init(h.closed.Load, func(m *member, listed bool) { h.Directory.roster.List(m.rosterEntry(), listed) })
 	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}
 	h.calls = watchdog.New(watchdog.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -243,7 +244,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.every(residency.ReturnInterval, h.memory.ReturnMemory)
 	closed := make(chan struct{})
 	var watching sync.WaitGroup
-	watching.Go(func() { h.watchCalls(closed) })
+	watching.Go(func() { h.calls.Watch(h.ctx, closed, h.log) })
 	h.stopWatching = func() { close(closed); watching.Wait() }
 	return h, nil
 }
@@ -312,7 +313,7 @@ func (h *Host) Close() {
 	h.applyWorkers.Close()
 	h.snapshotWorkers.Close()
 	h.loader.loadWorkers.Close()
-	h.loader.writingBack.Wait()
+	h.loader.saver.Wait()
 	h.wg.Wait()
 	h.stopWatching()
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 )
@@ -38,7 +39,7 @@ type inProposal struct {
 type readRequest struct {
 	member *member
 	done   func(ReadGrant, error)
-	kind   readKind
+	kind   reads.Kind
 	at     int64 // monotonic time at which it was posted
 }
 

@@ -1,10 +1,8 @@
 package engine
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 )
@@ -20,16 +18,6 @@ type leaseChange struct {
 
 // leaseRetry is how soon a member writes its record again after an error.
 const leaseRetry = time.Second
-
-// CheckChange returns an error if a group cannot go from one configuration to another. Both have their defaults. upgraded says that all nodes know
-// feature.LeaseChanges.
-func CheckChange(name string, now, next group.Config, upgraded bool) error {
-	if !upgraded && durable.LeaseOf(now) != durable.LeaseOf(next) {
-		return fmt.Errorf("group %q: its lease, and the timeouts of a group with a lease, cannot be changed while the fleet has nodes of release 5: "+
-			"finish the upgrade first: %w", name, group.ErrInvalidArgument)
-	}
-	return nil
-}
 
 // adoptTiming takes the next step toward the timeouts and the lease that the member has applied.
 func (m *member) adoptTiming() error {
@@ -51,7 +39,7 @@ func (m *member) adoptTiming() error {
 		return nil
 	}
 	wait, err := m.core.ChangeLease(cc, h.exec.Monotonic())
-	m.reads.checkStanding(m.core)
+	m.reads.CheckStanding(m.core)
 	switch {
 	case err != nil:
 		return err
@@ -68,7 +56,7 @@ func (m *member) saveLease(l durable.Lease, promisesMore bool) {
 	before := m.disk.ChangedLease()
 	m.disk.SetChangedLease(&l)
 	m.leaseChange.saving = true
-	m.host.loader.saver.workers.Push(func() {
+	m.host.snapshotWorkers.Push(func() {
 		err := m.saveRecord()
 		m.loop.call(func() {
 			if m.leaseChange.saving = false; err != nil && promisesMore {

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
@@ -58,7 +59,7 @@ func TestHazard370_ALeaseIsTurnedOnAndOff(t *testing.T) {
 	c.configure(off)
 	c.awaitLease(durable.Lease{}, 1, 2, 3)
 	c.eventually("a query is granted", func() bool {
-		grant, err := c.host(c.leader(g1)).Calls.awaitGrant(t.Context(), g1, readQuery)
+		grant, err := c.host(c.leader(g1)).Calls.awaitGrant(t.Context(), g1, reads.Query)
 		if grant.LeaseUntil != 0 {
 			t.Fatal("the leader still has a lease")
 		}
@@ -77,7 +78,8 @@ func TestALeaseStaysAsItIsBesideRelease5(t *testing.T) {
 		{group.Config{LeaseDrift: 1}, group.Config{LeaseDrift: 1, MaxSessions: 5}, false},
 		{group.Config{}, group.Config{ElectionTimeout: time.Minute}, false},
 	} {
-		if err := CheckChange("g", c.now.WithDefaults(), c.next.WithDefaults(), false); errors.Is(err, group.ErrInvalidArgument) != c.refused {
+		if err := durable.CheckLeaseChange("g", c.now.WithDefaults(), c.next.WithDefaults(), false); errors.Is(err,
+			group.ErrInvalidArgument) != c.refused {
 			t.Errorf("from %+v to %+v: %v", c.now, c.next, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 )
 
@@ -112,7 +113,7 @@ var quietLease = group.Config{SleepAfter: time.Hour, ElectionTimeout: time.Secon
 func (c *cluster) leaseGrant() (grant ReadGrant) {
 	c.t.Helper()
 	c.eventually("a query is granted under a lease", func() bool {
-		grant, _ = c.host(c.leader(g1)).Calls.awaitGrant(c.t.Context(), g1, readQuery)
+		grant, _ = c.host(c.leader(g1)).Calls.awaitGrant(c.t.Context(), g1, reads.Query)
 		return grant.LeaseUntil != 0
 	})
 	return grant
@@ -122,11 +123,11 @@ func (c *cluster) leaseGrant() (grant ReadGrant) {
 func (c *cluster) withStandingGrant(f func(*member)) (m *member) {
 	c.t.Helper()
 	c.eventually("a grant stands", func() (stands bool) {
-		m = c.leaseGrant().member
+		m = c.leaseGrant().Member
 		m.loop.callWait(func() {
-			s := m.reads.standing.Load()
+			s := m.reads.Standing(reads.Query)
 			if stands = s != nil; stands {
-				m.reads.standing.Store(&standingGrant{s.ReadGrant, s.commit, 1 << 62, true})
+				s.Lapses, s.Told = 1<<62, true
 				f(m)
 			}
 		})
@@ -140,9 +141,9 @@ func TestHazard296_QueriesRenewTheLeaseOfAQuietGroup(t *testing.T) {
 	c, _ := quietGroup(t, quietLease)
 	c.eventually("a lease is renewed before it ends", func() bool {
 		first := c.leaseGrant()
-		h := first.member.host
+		h := first.Member.host
 		for {
-			next, err := h.Calls.awaitGrant(t.Context(), g1, readQuery)
+			next, err := h.Calls.awaitGrant(t.Context(), g1, reads.Query)
 			if err != nil || next.LeaseUntil != first.LeaseUntil {
 				return next.LeaseUntil != 0 && h.exec.Monotonic() < first.LeaseUntil
 			}
@@ -185,7 +186,7 @@ func TestHazard298_AStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) 
 	}
 	m := stand()
 	c.command(g1, Proposal{Body: number(1)})
-	if _, ok := m.grantAtOnce(readQuery); ok {
+	if _, ok := m.grantAtOnce(reads.Query); ok {
 		t.Error("the grant stands after a commit")
 	}
 
@@ -200,7 +201,7 @@ func TestHazard298_AStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) 
 		m.core.TransferLeader(m.core.ID()%3 + 1)
 		m.loop.touch(m)
 		m.loop.flush()
-		if _, ok := m.grantAtOnce(readQuery); ok && m.core.LeaseUntil() == 0 {
+		if _, ok := m.grantAtOnce(reads.Query); ok && m.core.LeaseUntil() == 0 {
 			t.Error("the grant stands after the leader has asked another member to take over")
 		}
 	})
@@ -220,7 +221,7 @@ func TestHazard292_ALeaseTellsFollowersOfEachCommitOnce(t *testing.T) {
 	// heartbeats returns how many the leader sends for the query of a follower.
 	heartbeats := func(m *member) int64 {
 		before := sent.Load()
-		if _, err := m.host.Calls.awaitGrant(t.Context(), g1, readForPeer); err != nil {
+		if _, err := m.host.Calls.awaitGrant(t.Context(), g1, reads.ForPeer); err != nil {
 			t.Fatal(err)
 		}
 		m.loop.callWait(func() {})
@@ -229,7 +230,7 @@ func TestHazard292_ALeaseTellsFollowersOfEachCommitOnce(t *testing.T) {
 	c.leaseGrant()
 	for range 3 {
 		c.command(g1, Proposal{Body: number(1)})
-		m := c.leaseGrant().member
+		m := c.leaseGrant().Member
 		if n := heartbeats(m); n < 2 {
 			t.Errorf("the first query after a commit sends %d heartbeats, want one for each follower", n)
 		}

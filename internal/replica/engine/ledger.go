@@ -109,7 +109,7 @@ func (m *member) admit(p *queue.Proposal) error {
 	if len(command) > limit {
 		return fmt.Errorf("group %q: the command has %d bytes, and MaxCommandBytes allows %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
 	}
-	if err := m.host.Health.reserve.CheckCommand(&m.spec, m.info.Load().config, a.Type(), command, settles); err != nil {
+	if err := m.host.Health.reserve.CheckCommand(&m.spec, m.info.Load().Config, a.Type(), command, settles); err != nil {
 		return err
 	}
 	if item.Kind == protocol.ItemCommand {
@@ -136,17 +136,6 @@ func (m *member) checkRules() error {
 		return nil
 	}
 	return fmt.Errorf("group %q: not all nodes have said yet that they know keys, messages and transactions: %w", m.spec.Name, applier.ErrTransferring)
-}
-
-// waitsForDecision reports whether a round of queries must wait for the transaction that holds the object: its caller may have heard already that it is
-// committed. The same goes for the rest of its series. The round does not wait for later ones, which had not locked the object when the queries began.
-func (r *readRound) waitsForDecision(l *applier.Ledger) bool {
-	if l.ReadsWait && r.kind.awaitsDecision() && (r.lockedAt == 0 || r.lockedAt == l.Since) {
-		r.lockedAt = l.Since
-		return true
-	}
-	r.index = max(r.index, l.Since) // so that other members answer after the release too
-	return false
 }
 
 // mayRelease reports whether a full disk has room for so many bytes that end a transaction. They may be more than reserve.MaxDrawn: until then the object

@@ -10,8 +10,10 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/resting"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -47,7 +49,7 @@ func (h *Lifecycle) Resume() error {
 		h.log.Error("a call of the program has killed an earlier process of this node", "group", d.Name, "call", d.Call.String(), "cause", d.Cause, "set_aside", d.Aside, "stack", d.Stack)
 	}
 	h.orphans = slices.DeleteFunc(logs, func(k wal.Member) bool { return !orphans[k] })
-	if h.Trust() == TrustNone {
+	if h.Trust() == damage.TrustNone {
 		return nil // their records may be written again
 	}
 	return h.DeleteOrphans()
@@ -69,7 +71,8 @@ func (h *Lifecycle) resume(r *store.MemberRecord, turnAt int64) error {
 	return h.start(member, 0, turnAt)
 }
 
-// DeleteOrphans deletes the logs for which Resume found no record, unless they have one now. Resume calls it, except with TrustNone.
+// DeleteOrphans deletes the logs for which Resume found no record, unless they have one now. Resume calls it, except
+// with damage.TrustNone.
 func (h *Lifecycle) DeleteOrphans() error {
 	if len(h.orphans) > 0 {
 		if err := h.deleteLogs(slices.DeleteFunc(slices.Clone(h.orphans), h.disk.MayHaveRecord), false); err != nil {
@@ -82,17 +85,17 @@ func (h *Lifecycle) DeleteOrphans() error {
 
 // Start records a member durably and runs it. It does nothing if the member runs already, and returns ErrGroupExists if
 // another member of the group does. A new member that begins with a seed stays unloaded. seed may be nil.
-func (h *Lifecycle) Start(spec Spec, seed *Seed) error {
+func (h *Lifecycle) Start(spec Spec, seed *resting.Seed) error {
 	if hosted, ok := h.directory.Info(spec.Group); ok {
 		return sameMember(&spec, hosted.Member)
 	}
 	if h.types[spec.Type] == nil {
 		return fmt.Errorf("group %q: type %q: %w", spec.Name, spec.Type, group.ErrUnknownType)
 	}
-	h.tellWitness(spec.Group)
-	r, trust := durable.Record{Spec: spec}, h.trustIn(&spec)
-	if trust == TrustNone && !spec.Group.IsCatalog() {
-		r.Differs = &setBackMark
+	h.TellWitness(spec.Group)
+	r, trust := durable.Record{Spec: spec}, h.TrustIn(&spec)
+	if trust == damage.TrustNone && !spec.Group.IsCatalog() {
+		r.Differs = new(damage.SetBackMark)
 	}
 	_, err := h.store.Member(r.Key())
 	if errors.Is(err, store.ErrCorrupt) && !spec.Group.IsCatalog() {
@@ -101,12 +104,13 @@ func (h *Lifecycle) Start(spec Spec, seed *Seed) error {
 	if err := h.disk.Save(&r); err != nil {
 		return err
 	}
-	if seed != nil && errors.Is(err, store.ErrNotFound) && trust != TrustNone && h.plant(&r.Spec, seed) {
+	if seed != nil && errors.Is(err, store.ErrNotFound) && trust != damage.TrustNone && h.plant(&r.Spec, seed) {
 		return nil
 	}
-	if !errors.Is(err, store.ErrNotFound) || trust != TrustNew && r.FirstLeader() == consensus.MemberID(r.Member) { // it may have led the first term already
+	// It may have led the first term already.
+	if !errors.Is(err, store.ErrNotFound) || trust != damage.TrustNew && r.FirstLeader() == consensus.MemberID(r.Member) {
 		// Usually the group is new, and its followers are waiting for this member.
-		if errors.Is(err, store.ErrNotFound) && trust != TrustNone {
+		if errors.Is(err, store.ErrNotFound) && trust != damage.TrustNone {
 			h.health.noteRestart()
 			defer h.Campaign(spec.Group)
 		}

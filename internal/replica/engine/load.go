@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -27,7 +28,7 @@ func (m *member) load(start consensus.Start, small *durable.SmallSnapshot, unlog
 		return false, fmt.Errorf("type %q: %w", spec.Type, group.ErrUnknownType)
 	}
 	if why := m.disk.Differs(); why != nil {
-		return false, markedError(*why)
+		return false, damage.MarkedError(*why)
 	}
 	found, ok, err := m.disk.Recover(&start, small, unlogged)
 	if err != nil {

@@ -14,10 +14,12 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -54,7 +56,7 @@ type eventLoop struct {
 	appender   durable.Appender
 	sender     messageSender
 	time       int64 // monotonic time, 0 until this iteration has read it
-	stalled    bool  // the disk hangs; see keepsLeadership
+	stalled    bool  // the disk hangs; see routes.KeepsLeadership
 	// blocked is set while the log accepts no batch. The batch is kept and offered again in every iteration. Meanwhile
 	// entries of leaders and most proposals are refused, so that it stays small.
 	blocked        bool
@@ -227,7 +229,7 @@ func (l *eventLoop) handle(in *inbox) {
 	for i := range in.reads {
 		r := &in.reads[i]
 		if waited := l.now() - r.at; waited > int64(noticeableWait) {
-			r.done = afterWaiting(waited, r.done)
+			r.done = reads.AfterWaiting(waited, r.done)
 		}
 		if !r.member.running() {
 			if r.member.applier.Unloaded() {
@@ -237,16 +239,10 @@ func (l *eventLoop) handle(in *inbox) {
 			}
 			continue
 		}
-		if r.kind == readForPeer {
-			r.member.reads.allDue = 0
-		}
-		if r.kind == readConfirm {
+		if r.kind == reads.Confirm {
 			r.member.upkeep.noteUse(r.member)
 		}
-		if r.kind.startsOwnRound() {
-			r.member.reads.startRound(r.member, []func(ReadGrant, error){r.done}, r.kind)
-		} else {
-			r.member.reads.arrived = append(r.member.reads.arrived, r.done)
+		if r.member.reads.Add((*reader)(r.member), r.kind, r.done) {
 			l.noteCall(r.member)
 		}
 		l.touch(r.member)
@@ -369,7 +365,7 @@ func (l *eventLoop) step(in *inMessage) {
 	}
 	memory = l.host.copySmall(msg.Entries, memory)
 	if err = m.core.Step(*msg); msg.Kind == consensus.MsgAppendReply {
-		m.progress.note()
+		m.progress.Note()
 	}
 	if n := len(msg.Entries); n > 0 {
 		m.borrowed.Add(msg.Entries[n-1].Index, m.core.LastIndex(), memory)
@@ -381,7 +377,7 @@ func (l *eventLoop) step(in *inMessage) {
 	} else if err != nil {
 		l.host.log.Debug("a consensus message was refused", "group", m.spec.Name, "peer", in.from, "kind", msg.Kind, "error", err)
 	} else if durable.LacksAcknowledged(m.core, msg) {
-		m.failForGood(setBackMark)
+		m.failForGood(damage.SetBackMark)
 		return
 	}
 	l.touch(m)
@@ -396,9 +392,9 @@ func (l *eventLoop) flush() {
 			continue
 		}
 		m.tellTime()
-		m.reads.checkBarrier(m)
+		m.reads.CheckBarrier((*reader)(m), m.queue.evaluation)
 		m.queue.proposeWaiting(m)
-		m.reads.startReads(m)
+		m.startQueries()
 		if m.inflight.Rare() && m.queue.LockedAt() != m.core.LastIndex() { // the release of a lock follows soon
 			m.core.TellCommit()
 		}
@@ -407,7 +403,7 @@ func (l *eventLoop) flush() {
 			l.dispatch(m)
 			m.queue.proposeWaiting(m) // some wait for a commit
 		}
-		if m.progress != nil && m.progress.check(m.core, m.role == consensus.Leader, l.now) {
+		if m.progress != nil && m.progress.Check(m.core, m.role == consensus.Leader, l.now) {
 			m.progress = nil
 		}
 		l.updatePace(m)
@@ -440,7 +436,7 @@ func (l *eventLoop) flush() {
 
 // dispatch carries out the output of one member.
 func (l *eventLoop) dispatch(m *member) {
-	m.reads.checkStanding(m.core)
+	m.reads.CheckStanding(m.core)
 	out := &l.out
 	if len(out.Messages) > 0 {
 		l.send(m, out.Messages)
@@ -454,7 +450,7 @@ func (l *eventLoop) dispatch(m *member) {
 	}
 	m.enqueueCommitted(out.Committed)
 	for _, r := range out.Reads {
-		m.reads.readReady(m, r)
+		m.reads.Ready((*reader)(m), r)
 	}
 	for _, to := range out.NeedSnapshot {
 		l.host.Snapshots.sendSnapshot(m, to)

@@ -20,7 +20,7 @@ func TestHazard283_OnlyTheVolumeOfAVoterStopsTables(t *testing.T) {
 		false: {Voters: []consensus.Member{here}, Learners: []consensus.Member{tight}},
 	} {
 		m := &member{host: h}
-		if m.info.Store(&Info{config: config}); m.host.Health.reserve.VoterLacksSpace(m.info.Load().config) != votes {
+		if m.info.Store(&Info{Config: config}); m.host.Health.reserve.VoterLacksSpace(m.info.Load().Config) != votes {
 			t.Errorf("the member on the full volume votes: %v; tables stop: %v", votes, !votes)
 		}
 	}

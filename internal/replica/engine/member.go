@@ -11,7 +11,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/progress"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/roster"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
@@ -38,19 +41,19 @@ type member struct {
 	// Calls that wait.
 	queue     proposer
 	inflight  inflight.Queue
-	reads     reads
+	reads     reads.Rounds[member, evaluation]
 	handover  handover.Handover
-	progress  *progressWait
+	progress  *progress.Wait
 	checksums checksums
 
 	// What the core said last.
 	term uint64
 	role consensus.Role
 
-	listed, counted bool // in shared.members; in roster.leaders. Guarded by roster.mu. Here they need no padding
-	touched         bool // it is in eventLoop.touched
-	campaigns       bool // as soon as the group's first state is durable, see LoadState
-	leaseChange     leaseChange
+	listing     roster.Place // here it needs no padding
+	touched     bool         // it is in eventLoop.touched
+	campaigns   bool         // as soon as the group's first state is durable, see LoadState
+	leaseChange leaseChange
 
 	appliedAt  uint64 // last index that the apply worker reported
 	handedOver uint64 // last index that the apply worker got
@@ -87,7 +90,7 @@ func (m *member) persisted(ticket uint64) {
 	if m.inflight.Len() > 0 {
 		m.inflight.Synced(m.core.Durable(), m.loop.now())
 	}
-	m.progress.note()
+	m.progress.Note()
 	if m.campaigns && !m.core.Installing() {
 		m.campaigns = false
 		m.core.Campaign()
@@ -132,8 +135,8 @@ func (m *member) appliedTo(index uint64) {
 	m.appliedAt = index
 	m.core.Applied(index)
 	m.borrowed.Release(min(m.core.FirstInMemory(), m.appliedAt+1))
-	if len(m.reads.rounds) > 0 {
-		m.reads.answerReads(m)
+	if m.reads.Len() > 0 {
+		m.reads.Answer((*reader)(m))
 	}
 	m.log.compactWhenFollowed(m)
 	if m.role == consensus.Leader && m.applier.Leadership.Leading() != m.term {
@@ -158,7 +161,7 @@ func (m *member) changed() {
 	if lost {
 		// The next leader may keep these entries or not: the outcome is unknown, and the session makes a retry safe.
 		m.inflight.FailAll(fmt.Errorf("group %q: %w", m.spec.Name, applier.ErrLeadershipLost))
-		m.reads.failReads(m.notLeader())
+		m.reads.Fail(m.notLeader())
 		m.applier.Queries.Watched().Fail(m.notLeader())
 		for _, kind := range [...]trouble.Kind{trouble.TimersWait, trouble.StateMismatch, trouble.FieldsCarried, trouble.NotAnObject} { // the next leader reports them
 			m.host.troubles.Set(&m.spec, kind, "")
@@ -180,7 +183,7 @@ func (m *member) failWaiting(err error) {
 	m.queue.RefuseAll(err)
 	m.queue.evaluation = nil
 	m.inflight.FailAll(fmt.Errorf("group %q: %w: %w", m.spec.Name, applier.ErrLeadershipLost, err))
-	m.reads.failReads(err)
+	m.reads.Fail(err)
 	m.applier.Queries.Watched().Fail(err)
 	m.election.endElecting(err)
 	m.handover.Fail(err)
@@ -212,12 +215,10 @@ func (m *member) setFailed(reason error) {
 
 // releaseMemory frees what a sleeping member does not need.
 func (m *member) releaseMemory() {
-	m.reads.arrived, m.borrowed = nil, inflight.Borrowed{}
+	m.borrowed = inflight.Borrowed{}
 	m.routes.ForgetOutsiders()
 	m.queue.Shrink(m.inline.waiting[:])
-	if len(m.reads.rounds) == 0 {
-		m.reads.rounds = nil
-	}
+	m.reads.Shrink()
 	m.inflight.Shrink()
 	m.applier.Shrink()
 }

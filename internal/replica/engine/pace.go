@@ -49,7 +49,7 @@ func (l *eventLoop) updatePace(m *member) {
 		l.setPace(m, max(m.pace(), liveness.Asleep))
 	case m.core.Settle() && !m.needsTicks():
 		l.setPace(m, liveness.Quiet)
-		m.place.Settle(m.core.LastIndex()+m.reads.last, l.now)
+		m.place.Settle(m.core.LastIndex()+m.reads.Started(), l.now)
 	default:
 		l.setPace(m, liveness.Ticking)
 	}

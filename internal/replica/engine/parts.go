@@ -1,17 +1,22 @@
 package engine
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/resting"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/roster"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/saving"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/snapshotlimit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
@@ -35,7 +40,7 @@ type Health struct {
 	clock        *Clock
 	peers        liveness.Peers
 	links        *links.Table
-	waits        cpuWaits
+	waits        cpu.Waits
 	gone         func(node uint64) bool // peers.Gone, bound once for all members
 	behind       liveness.Behind
 	speed        liveness.Speed
@@ -57,7 +62,7 @@ type Versions struct {
 type Directory struct {
 	*shared
 	health *Health
-	roster roster
+	roster *roster.Roster
 }
 
 // loader brings members into memory, and saves what they leave behind when they are unloaded.
@@ -72,9 +77,8 @@ type loader struct {
 	loads       atomic.Int64
 	loadTime    atomic.Int64 // ns
 	tails       followers.Tails[member]
-	saver       saver
-	writingBack sync.WaitGroup // see commitDeferred
-	closeSaves  atomic.Bool    // Close is taking snapshots, or is about to
+	saver       saving.Saver
+	closeSaves  atomic.Bool // Close is taking snapshots, or is about to
 }
 
 // Calls passes commands, queries and watches to the members. A call that waits is kept by its member.
@@ -103,17 +107,18 @@ type Maintenance struct {
 	health    *Health
 	directory *Directory
 	loader    *loader
-	probe     diskProbe
+	probe     durable.Probe
 }
 
 // Lifecycle starts and destroys members, and changes the members and leaders of groups.
 type Lifecycle struct {
 	*shared
+	*damage.Judge
 	health        *Health
 	directory     *Directory
 	loader        *loader
 	maintenance   *Maintenance
-	witness       Witness                                 // may be nil
+	resting       resting.Node
 	orphans       []wal.Member                            // see DeleteOrphans
 	removed       []*member                               // members that were destroyed while one of their hooks ran; guarded by mu
 	mayLead       atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
@@ -139,15 +144,18 @@ func (h *Host) connect() *Host {
 	h.Health.reserve = reserve.Reserve{Node: s.node, Log: s.wal, Peers: &health.peers, Now: s.exec.Monotonic}
 	h.Versions = Versions{shared: s, clock: clock, health: health}
 	h.Versions.Nodes = builds.Nodes{Here: s.node, Own: s.config.Build, Published: s.config.Builds, Peers: &health.peers}
-	h.Directory = Directory{shared: s, health: health, roster: roster{active: make(map[ident.GroupID]*member)}}
+	h.Directory = Directory{shared: s, health: health, roster: roster.New()}
 	h.loader = loader{shared: s, host: h, clock: clock, health: health, directory: directory, loadWorkers: workers.NewPool()}
-	l.saver = saver{workers: s.snapshotWorkers, manual: s.config.Manual}
+	l.saver = saving.Saver{Workers: s.snapshotWorkers, Manual: s.config.Manual}
 	l.connectTails()
 	h.Calls = Calls{shared: s, versions: &h.Versions, clock: clock, directory: directory, loader: l}
 	h.Snapshots = Snapshots{shared: s, health: health, loader: l, streams: snapshotlimit.NewLimiter(s.exec)}
 	h.Maintenance = Maintenance{shared: s, clock: clock, health: health, directory: directory, loader: l}
 	h.Maintenance.Eraser = erasure.New(h.Maintenance.erasureHost())
 	h.Lifecycle = Lifecycle{shared: s, health: health, directory: directory, loader: l, maintenance: &h.Maintenance, startsAtOnce: startsAtOnce, startInterval: startInterval}
+	s.judge.Disk = &s.disk
+	h.Lifecycle.Judge = &s.judge
+	h.Lifecycle.resting = resting.Node{ID: s.node, Disk: &s.disk, Peers: &health.peers, Add: s.members.AddUnloaded}
 	h.Reports = Reports{shared: s, clock: clock, health: health, versions: &h.Versions, directory: directory, loader: l}
 	return h
 }

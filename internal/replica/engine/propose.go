@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
@@ -114,7 +115,8 @@ func (h *Calls) Configure(g ident.GroupID, c group.Config, done func(error)) {
 		h.loader.afterLoad(g, 0, err, func() { h.Configure(g, c, done) }, done)
 		return
 	}
-	if err := CheckChange(m.spec.Name, *m.applier.Config(), c.WithDefaults(), m.reaches(feature.LeaseChanges)); err != nil {
+	if err := durable.CheckLeaseChange(m.spec.Name, *m.applier.Config(), c.WithDefaults(),
+		m.reaches(feature.LeaseChanges)); err != nil {
 		done(err)
 		return
 	}

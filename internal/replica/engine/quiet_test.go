@@ -51,7 +51,7 @@ func (c *cluster) distrusts(leader ident.NodeID, cause func()) {
 		m := c.host(id).member(g1)
 		m.loop.callWait(func() {
 			m.place.Use()
-			m.place.Settle(m.core.LastIndex()+m.reads.last, func() int64 { return m.place.UsedAt() + int64(time.Hour) })
+			m.place.Settle(m.core.LastIndex()+m.reads.Started(), func() int64 { return m.place.UsedAt() + int64(time.Hour) })
 		})
 	}
 	cause()

@@ -3,72 +3,33 @@ package engine
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
-	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
-// ReadGrant allows one linearizable query to be answered from the local state. Ask Calls.Holds after the answer is
-// computed.
-type ReadGrant struct {
-	// Any member that has applied Index may also answer the query, at any later time.
-	Index uint64
-	// LeaseUntil is the monotonic time at which a grant under a lease ends, 0 if a quorum was asked.
-	LeaseUntil int64
-	member     *member
-	term       uint64
-	waits      grantWaits
-}
-
-// readKind says what a read waits for, once a majority has confirmed the leader.
-type readKind uint8
-
-const (
-	readQuery     readKind = iota // until the index is applied, and a transaction that holds the object is decided
-	readForPeer                   // as readQuery, but a follower answers
-	readForWatch                  // as readQuery, but always granted on the event loop
-	readForScan                   // as readQuery, but it is no use of the group, and always asks a majority
-	readConfirm                   // until the index is applied
-	readProbe                     // for nothing
-	readForTrial                  // only until a transaction that holds the object is decided. It asks no majority, so its grant allows no query
-	readForWriter                 // as readForScan, but only until the index is applied. See globalindex.Probe.Passes
-)
-
-// awaitsDecision reports whether a round of this kind waits for a transaction that holds the object. Reads for peers and watches join the rounds of queries.
-func (k readKind) awaitsDecision() bool {
-	return k == readQuery || k == readForScan || k == readForTrial
-}
-
-// startsOwnRound reports whether a read must not share the round of the queries. That round may come to wait for a lock
-// even if the object is free when it begins.
-func (k readKind) startsOwnRound() bool {
-	return k != readQuery && k != readForPeer && k != readForWatch
-}
-
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query. Under a lease, it usually does so
 // before it returns.
-func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
+func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, reads.Query, done) }
 
 // GrantFor is Grant for a query that is known. If the fleet asks it for its own upkeep, it does not postpone the end of an unused group.
 func (h *Calls) GrantFor(g ident.GroupID, query typedef.Query, done func(ReadGrant, error)) {
-	kind := readQuery
+	kind := reads.Query
 	switch query.Purpose {
 	case typedef.ForUpkeep:
-		kind = readForScan
+		kind = reads.ForScan
 	case typedef.ForWriter:
-		kind = readForWriter
+		kind = reads.ForWriter
 	}
 	h.grant(g, kind, done)
 }
@@ -76,17 +37,19 @@ func (h *Calls) GrantFor(g ident.GroupID, query typedef.Query, done func(ReadGra
 // GrantToFollower is Grant for a query that a follower answers. All followers get a heartbeat with the commit index, unless the leader
 // has a lease and has just sent them that index.
 func (h *Calls) GrantToFollower(g ident.GroupID, done func(ReadGrant, error)) {
-	h.grant(g, readForPeer, done)
+	h.grant(g, reads.ForPeer, done)
 }
 
 // Confirm is Grant for callers that answer no query, and only need to know that the member leads and what is committed. It waits for no transaction.
-func (h *Calls) Confirm(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readConfirm, done) }
+func (h *Calls) Confirm(g ident.GroupID, done func(ReadGrant, error)) {
+	h.grant(g, reads.Confirm, done)
+}
 
 // Probe is Confirm for callers that only need to know that the member leads. It does not wait until anything is applied, so a slow query or command
 // does not delay it, and its grant allows no query. It fails while a command is stuck.
-func (h *Calls) Probe(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readProbe, done) }
+func (h *Calls) Probe(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, reads.Probe, done) }
 
-func (h *Calls) grant(g ident.GroupID, kind readKind, done func(ReadGrant, error)) {
+func (h *Calls) grant(g ident.GroupID, kind reads.Kind, done func(ReadGrant, error)) {
 	m, err := h.leading(g)
 	if err == nil {
 		if grant, ok := m.grantAtOnce(kind); ok {
@@ -97,23 +60,26 @@ func (h *Calls) grant(g ident.GroupID, kind readKind, done func(ReadGrant, error
 	}
 	if err != nil {
 		began := h.exec.Monotonic()
-		h.loader.afterLoad(g, logentry.ItemOverhead, err, func() { h.grant(g, kind, afterWaiting(h.exec.Monotonic()-began, done)) }, func(err error) { done(ReadGrant{}, err) })
+		h.loader.afterLoad(g, logentry.ItemOverhead, err, func() {
+			h.grant(g, kind,
+				reads.AfterWaiting(h.exec.Monotonic()-began, done))
+		}, func(err error) { done(ReadGrant{}, err) })
 	}
 }
 
 // Committed returns an index that includes all that the group has committed before the call, see Confirm.
 func (h *Calls) Committed(ctx context.Context, g ident.GroupID) (uint64, error) {
-	grant, err := h.awaitGrant(ctx, g, readConfirm)
+	grant, err := h.awaitGrant(ctx, g, reads.Confirm)
 	return grant.Index, err
 }
 
-func (h *Calls) awaitGrant(ctx context.Context, g ident.GroupID, kind readKind) (ReadGrant, error) {
+func (h *Calls) awaitGrant(ctx context.Context, g ident.GroupID, kind reads.Kind) (ReadGrant, error) {
 	return workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.grant(g, kind, done) })
 }
 
 // Expired reports whether the lease of a grant has ended, or its member was replaced. If neither, Holds is true and need not be asked.
 func (h *Calls) Expired(g ReadGrant) bool {
-	return h.leaseOver(&g) || g.member != nil && h.member(g.member.spec.Group) != g.member
+	return h.leaseOver(&g) || g.Member != nil && h.member(g.Member.spec.Group) != g.Member
 }
 
 func (h *Calls) leaseOver(g *ReadGrant) bool {
@@ -126,8 +92,8 @@ func (h *Calls) Holds(ctx context.Context, g ReadGrant) bool {
 	if !h.Expired(g) {
 		return true
 	}
-	now, err := h.awaitGrant(ctx, g.member.spec.Group, readProbe)
-	return err == nil && now.member == g.member && now.term == g.term && !h.Expired(now)
+	now, err := h.awaitGrant(ctx, g.Member.spec.Group, reads.Probe)
+	return err == nil && now.Member == g.Member && now.Term == g.Term && !h.Expired(now)
 }
 
 // QueryGranted computes the answer of a query that has a ReadGrant. If expired is true, the answer may be given only if the grant Holds.
@@ -136,7 +102,7 @@ func (h *Calls) Holds(ctx context.Context, g ReadGrant) bool {
 func (h *Calls) QueryGranted(
 	ctx context.Context, g *ReadGrant, q typedef.Query,
 ) (result []byte, expired bool, err error) {
-	if result, err = queryOf(ctx, g.member, q); errors.Is(err, applier.ErrUnloaded) {
+	if result, err = queryOf(ctx, g.Member, q); errors.Is(err, applier.ErrUnloaded) {
 		return nil, false, ErrLeaseOver
 	}
 	return result, h.leaseOver(g), handOverFor(err)
@@ -145,7 +111,7 @@ func (h *Calls) QueryGranted(
 // ReadIndex returns an index such that any member that has applied it can answer a linearizable query. This node's member
 // must lead.
 func (h *Calls) ReadIndex(ctx context.Context, g ident.GroupID) (uint64, error) {
-	grant, err := h.awaitGrant(ctx, g, readQuery)
+	grant, err := h.awaitGrant(ctx, g, reads.Query)
 	return grant.Index, err
 }
 
@@ -210,22 +176,6 @@ func (h *Calls) AwaitApplied(ctx context.Context, g ident.GroupID, index uint64)
 	return err
 }
 
-// reads are the linearizable queries that wait at a member.
-type reads struct {
-	arrived []func(ReadGrant, error) // to be asked in this iteration
-	rounds  []readRound
-	last    uint64 // id of the newest round
-	allDue  int64  // monotonic time from which a round asks all followers, see askAllEvery
-
-	barrier *readBarrier // nil unless an entry takes effect before it is committed
-
-	standing atomic.Pointer[standingGrant] // any goroutine may read it
-}
-
-// askAllEvery is how often the reads of a group ask all followers, and not only a majority. A follower that heard nothing would fall
-// asleep and be unloaded, and its load would delay the group when another member fails.
-const askAllEvery = 100 * time.Millisecond
-
 const (
 	defaultTick = 50 * time.Millisecond
 	// leaseMarginTicks is how much shorter a lease is than ElectionTimeout less LeaseDrift. Followers count in ticks how long they elect no
@@ -234,106 +184,6 @@ const (
 	// LeaseMargin is that margin with the default tick.
 	LeaseMargin = leaseMarginTicks * defaultTick
 )
-
-// readRound has the queries that arrived in one iteration of the event loop. They share a read index.
-type readRound struct {
-	id      uint64
-	index   uint64
-	allowed bool // the core has returned index
-	waiters []func(ReadGrant, error)
-
-	kind     readKind
-	lockedAt uint64       // see waitsForDecision
-	barrier  *readBarrier // that was there when the round began
-
-	began, allowedAt int64 // monotonic times
-}
-
-// startReads asks for one read index for all queries of this iteration.
-func (rs *reads) startReads(m *member) {
-	if len(rs.arrived) == 0 {
-		return
-	}
-	waiters := rs.arrived
-	rs.arrived = nil
-	m.traffic.Add(m.loop.now(), 0, len(waiters))
-	m.upkeep.noteUse(m)
-	if !rs.grantUnderLease(m, waiters) {
-		rs.startRound(m, waiters, readQuery)
-	}
-}
-
-func (rs *reads) startRound(m *member, waiters []func(ReadGrant, error), kind readKind) {
-	rs.last++
-	err := m.applier.Busy()
-	if c := m.applier.Stuck(); kind == readProbe && c != nil && c.Kind == watchdog.Waiting {
-		err = nil // the commands may wait for the very query that the probe is for
-	}
-	if len(rs.rounds) >= applier.MaxAwaited && kind.awaitsDecision() && m.applier.Ledger().ReadsWait {
-		err = retryable.Errorf(retryable.ErrLocked, "group %q waits for the decision of a transaction", m.spec.Name)
-	}
-	if err != nil && (len(rs.rounds) > 0 || kind == readProbe) { // they would wait without end, as those before them
-		answerAll(waiters, ReadGrant{}, err)
-		return
-	}
-	if kind == readQuery && rs.awaitUnderLease(m, waiters) {
-		return
-	}
-	if now := m.loop.now(); kind == readForTrial && m.core.Role() == consensus.Leader {
-		rs.rounds = append(rs.rounds, readRound{id: rs.last, allowed: true, waiters: waiters, kind: kind, began: now, allowedAt: now})
-		rs.answerReads(m)
-		return
-	}
-	if now := m.loop.now(); now >= rs.allDue {
-		m.core.AskAll()
-		rs.allDue = now + int64(askAllEvery)
-	}
-	if err := m.core.Read(rs.last); err != nil {
-		answerAll(waiters, ReadGrant{}, m.refusal(err))
-		return
-	}
-	rs.rounds = append(rs.rounds,
-		readRound{id: rs.last, waiters: waiters, kind: kind, barrier: rs.barrier, began: m.loop.now()})
-}
-
-func (rs *reads) readReady(m *member, r consensus.ReadReady) {
-	for i := range rs.rounds {
-		if b := &rs.rounds[i]; b.id == r.ID {
-			b.index, b.allowed, b.allowedAt = r.Index, true, m.loop.now()
-			rs.answerReads(m)
-			return
-		}
-	}
-}
-
-// answerReads grants the queries whose index has been applied.
-func (rs *reads) answerReads(m *member) {
-	kept := rs.rounds[:0]
-	for _, b := range rs.rounds {
-		if !b.allowed || b.kind != readProbe &&
-			(b.waitsAtBarrier() || b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger())) {
-			kept = append(kept, b)
-			continue
-		}
-		answerAll(b.waiters, ReadGrant{Index: b.index, member: m, term: m.core.Term(), waits: b.waits(m.loop.now())}, nil)
-	}
-	clear(rs.rounds[len(kept):])
-	rs.rounds = kept
-}
-
-func answerAll(waiters []func(ReadGrant, error), grant ReadGrant, err error) {
-	for _, done := range waiters {
-		done(grant, err)
-	}
-}
-
-func (rs *reads) failReads(err error) {
-	rs.standing.Store(nil)
-	for _, b := range append(rs.rounds, readRound{waiters: rs.arrived}) {
-		answerAll(b.waiters, ReadGrant{}, err)
-	}
-	rs.rounds, rs.arrived, rs.barrier = nil, nil, nil
-}
 
 // QueryNew answers a query from the state of a new machine, for a group that does not exist.
 func (h *Calls) QueryNew(name, typeName string, query func(name string, now time.Time, q []byte) ([]byte, error), q []byte) (result []byte, err error) {

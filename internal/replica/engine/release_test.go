@@ -32,22 +32,3 @@ func TestALargeDecisionPassesAFullDisk(t *testing.T) {
 	decision := transaction.Decision{Outcome: typedef.Outcome{Results: [][]byte{make([]byte, 2*reserve.MaxDrawn)}}}.Request(holder())
 	c.eventually("the transaction ends", func() bool { return send(decision) && holder() == protocol.ID{} })
 }
-
-// A transaction asks this way whether an object is absent, while it holds locks that the object's own may wait for.
-func TestAConfirmationDoesNotWaitForALockThatOvertakesIt(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, blobType)
-	c.add(g1, "blob", quick, 1, 2, 3)
-	c.command(g1, Proposal{Body: number(1)})
-	c.eventually("the leader is confirmed", func() bool {
-		h := c.host(c.leader(g1))
-		m, confirmed := h.member(g1), make(chan error, 1)
-		h.Calls.Confirm(g1, func(_ ReadGrant, err error) {
-			if err == nil && m.reads.rounds[0].kind.awaitsDecision() { // a grant is given on the event loop
-				t.Error("the round would have waited for a lock that is applied before the followers answer")
-			}
-			confirmed <- err
-		})
-		return <-confirmed == nil
-	})
-}

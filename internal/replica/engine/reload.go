@@ -403,7 +403,9 @@ func (h *Reports) MemberCounts() MemberCounts {
 	v := h.members.View()
 	defer v.Close()
 	all := v.Counts()
-	c.Leaders, c.Awake = h.directory.roster.count()
+	active := h.directory.roster.View()
+	c.Leaders, c.Awake = active.Count()
+	active.Close()
 	c.Leaders += all.UnloadedLeaders
 	c.Asleep, c.Unloaded = all.InMemory-c.Awake, all.Unloaded
 	return c

@@ -11,21 +11,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
-// rowBytes returns the size of a member's rows on disk.
-func (h *shared) rowBytes(g ident.GroupID, id ident.MemberID) int64 {
-	own, _ := h.disk.Rows.Bytes(store.Key{Group: g, Member: id})
-	return own
-}
-
-// allRowBytes returns the bytes of all members with rows on disk. Call it before you open a view of the members, which holds up loads.
-func (h *shared) allRowBytes() map[store.Key]int64 {
-	all := make(map[store.Key]int64)
-	for _, k := range h.disk.Rows.Members() {
-		all[k] = h.rowBytes(k.Group, k.Member)
-	}
-	return all
-}
-
 // lookAtRows lets a member in memory notice that its rows are damaged, or that a backup no longer needs them.
 func (h *shared) lookAtRows(k store.Key) {
 	if m := h.member(k.Group); m != nil {

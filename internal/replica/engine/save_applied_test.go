@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/saving"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -50,7 +51,7 @@ func TestHazard172_AnUnloadedMemberSavesTheLogBehindItsSnapshot(t *testing.T) {
 	c.command(g1, Proposal{Body: number(1)})
 	c.awaitUnloaded(g1, 1)
 	last, _, _ := c.host(1).Calls.Applied(g1)
-	if len(c.host(1).loader.unloadedWithLog()) != 1 {
+	if len(saving.UnloadedWithLog(&c.host(1).members, c.host(1).store)) != 1 {
 		t.Fatal("the member has no log behind its snapshot")
 	}
 	if saved := c.stopSaving(1, time.Minute); saved != last {

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 )
 
 // Moment returns a group as a linearizable query would see it. This node's member must lead. Unlike a query, it is no use of the group: it does not
@@ -16,17 +17,17 @@ import (
 func (h *Calls) Moment(ctx context.Context, g ident.GroupID, want applier.Wanted) (*applier.Moment, error) {
 	for {
 		unloadAt, slept := h.sleepsUntil(ctx, g)
-		grant, err := h.awaitGrant(ctx, g, readForScan)
+		grant, err := h.awaitGrant(ctx, g, reads.ForScan)
 		if err != nil {
 			return nil, err
 		}
-		want.Members = (*tableMembers)(grant.member)
-		moment, err := grant.member.applier.Snapshots.Moment(ctx, want)
+		want.Members = (*tableMembers)(grant.Member)
+		moment, err := grant.Member.applier.Snapshots.Moment(ctx, want)
 		if errors.Is(err, applier.ErrUnloaded) {
 			continue
 		}
 		if slept && (err != nil || !moment.Checking) {
-			grant.member.sleepAgain(unloadAt, sleepAgainTicks)
+			grant.Member.sleepAgain(unloadAt, sleepAgainTicks)
 		}
 		return moment, err
 	}
@@ -113,7 +114,8 @@ func (l *eventLoop) noteCall(m *member) {
 	}
 }
 
-// CalledWithin reports whether a group that is led here has had a command or query lately. Under a lease, it notices a query only every askAllEvery.
+// CalledWithin reports whether a group that is led here has had a command or query lately. Under a lease, it notices a
+// query only every reads.AskAllEvery.
 func (h *Calls) CalledWithin(d time.Duration) bool {
 	since := h.exec.Monotonic() - int64(d)
 	return slices.ContainsFunc(h.loops, func(l *eventLoop) bool { at := l.calledAt.Load(); return at != 0 && at > since })

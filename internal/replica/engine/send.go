@@ -27,7 +27,7 @@ type messageSender struct {
 func (l *eventLoop) send(m *member, messages []consensus.Message) {
 	for i := range messages {
 		msg := &messages[i]
-		if l.stalled && keepsLeadership(msg.Kind) {
+		if l.stalled && routes.KeepsLeadership(msg.Kind) {
 			continue
 		}
 		node := m.routes.NodeOf(m.core, msg.To)
@@ -40,17 +40,6 @@ func (l *eventLoop) send(m *member, messages []consensus.Message) {
 		}
 	}
 	l.sender.message = nil
-}
-
-// keepsLeadership reports whether a message keeps followers from electing another leader. A leader whose disk hangs must not
-// send it.
-func keepsLeadership(k consensus.MessageKind) bool {
-	return k == consensus.MsgAppend || k == consensus.MsgHeartbeat || k == consensus.MsgSleep
-}
-
-// fromLeader reports whether an encoded message keeps a leadership.
-func fromLeader(b []byte) bool {
-	return len(b) > messageHeader && keepsLeadership(consensus.MessageKind(b[messageHeader]))
 }
 
 // Obsolete reports whether a message that this node has queued is an append of an earlier term than its member has now. The next
@@ -77,7 +66,7 @@ var sortedMessages = sync.Pool{New: func() any { return new([][]inMessage) }}
 // Messages receives consensus messages from another node. It does not block. The bodies are in memory, which may be reused as soon as
 // Messages and the users that it adds have released it.
 func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory *bufpool.Buffer) {
-	if slices.ContainsFunc(bodies, fromLeader) && h.Health.peers.HeardLeader(from, boot, h.exec.Monotonic()) {
+	if slices.ContainsFunc(bodies, routes.FromLeader) && h.Health.peers.HeardLeader(from, boot, h.exec.Monotonic()) {
 		h.Health.behind.LookAgain()
 	}
 	sorted := sortedMessages.Get().(*[][]inMessage)

@@ -2,14 +2,10 @@ package engine
 
 import (
 	"context"
-	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
-	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 )
 
 // OnlyHere lists the objects whose stored state or rows only the build of this node can serve, among the voters that are up.
@@ -27,32 +23,14 @@ func (h *Reports) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 	if h.versions.Mixed() == nil {
 		return only
 	}
-	type place struct {
-		node ident.NodeID
-		typ  string
-	}
-	covers := make(map[place]bool)
-	covered := func(node ident.NodeID, own *appversion.Type) bool {
-		reads, seen := covers[place{node, own.Name}]
-		if !seen {
-			if t, up := h.versions.TypeOn(node, own.Name); up && t != nil && node != h.node {
-				unversioned := t.Schema().Version == 0 && t != builds.LacksType && !own.Converts()
-				reads = t.ReadsAllOf(own) || t.Like(own) || unversioned
-				if d := typedef.Of(h.types[own.Name]); reads && d != nil && !t.Like(own) {
-					reads = t.HasMarks(d.Tables().Converted())
-				}
-			}
-			covers[place{node, own.Name}] = reads
-		}
-		return reads
-	}
+	coverage := h.versions.NewCoverage(h.types)
 	loads := 0
 	for _, hosted := range h.directory.Hosted() {
 		m, u := h.find(hosted.Group)
 		var typeName string
 		var voters []consensus.Member
-		if m != nil && m.info.Load().config != nil {
-			typeName, voters = m.spec.Type, m.info.Load().config.Voters
+		if m != nil && m.info.Load().Config != nil {
+			typeName, voters = m.spec.Type, m.info.Load().Config.Voters
 		} else if u != nil {
 			typeName, voters = u.Common.Type, u.AppendVoters(nil)
 		}
@@ -61,7 +39,7 @@ func (h *Reports) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 			continue // a state machine has arguments in its schema, and each of its members has a state of its own
 		}
 		votesWithOthers := len(voters) > 1 && h.health.peers.Tally(voters).Here > 0
-		if !votesWithOthers || slices.ContainsFunc(voters, func(v consensus.Member) bool { return covered(ident.NodeID(v.Node), own) }) {
+		if !votesWithOthers || coverage.Covers(voters, own) {
 			continue
 		}
 		if m == nil {
@@ -83,25 +61,6 @@ func (h *Reports) servesAlone(ctx context.Context, g ident.GroupID, own *appvers
 	if err != nil {
 		return "", false, err
 	}
-	type needs struct {
-		state appversion.Stored
-		rows  []string // marks
-	}
-	stored, err := applier.Between(ctx, &m.applier, func(w *applier.Worker) (needs, error) {
-		if s := w.State(); s.Sealed == 0 {
-			return needs{s.Stored(), s.Build.Schema().ConvertedIn(s.Object.Rows())}, nil
-		}
-		return needs{}, nil
-	})
-	if reads, _ := own.Reads(stored.state); err != nil || !reads || stored.state.Version == 0 && len(stored.rows) == 0 {
-		return "", false, err
-	}
-	return m.spec.Name, !slices.ContainsFunc(voters, func(v consensus.Member) bool {
-		t, up := h.versions.TypeOn(ident.NodeID(v.Node), own.Name)
-		if ident.NodeID(v.Node) == h.node || !up || t == nil {
-			return false
-		}
-		reads, _ := t.Reads(stored.state)
-		return reads && t.HasMarks(stored.rows)
-	}), nil
+	alone, err = h.versions.ServesAlone(ctx, &m.applier, own, voters)
+	return m.spec.Name, alone, err
 }

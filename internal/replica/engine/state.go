@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -18,7 +17,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -115,22 +113,6 @@ func (h *loader) mendSnapshot(k store.Key) {
 			}
 		})
 	}
-}
-
-// NewState returns the stream for a group that begins with a state of its machine, as the machine restores it.
-func NewState(machine io.Reader) io.Reader { return NewStateAt(machine, 0) }
-
-// NewStateAt is NewState for a group whose time continues from now, in ns since 1970.
-func NewStateAt(machine io.Reader, now int64) io.Reader {
-	var s rsm.State
-	s.Init(program.Identity{}, group.Config{}, 1, now)
-	return io.MultiReader(bytes.NewReader(s.Head()), machine)
-}
-
-// MachineState returns the state of the machine in a stream, as the machine restores it.
-func MachineState(state io.Reader) (io.Reader, error) {
-	in := bufio.NewReaderSize(state, 64<<10)
-	return in, rsm.SkipHead(in)
 }
 
 // ErrHasState is returned by LoadState if the member has a state already.

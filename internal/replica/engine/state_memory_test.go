@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -45,7 +46,7 @@ func TestHazard63_AStateIsReadWithoutFreeSpace(t *testing.T) {
 			t.Errorf("%s: %+v is read, %d is applied", typ, info, applied)
 		}
 		c.command(g, Proposal{Body: number(1000)}) // not in the stream
-		machine, err := MachineState(state)
+		machine, err := rsm.MachineState(state)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +73,7 @@ func TestAStateIsReadFromTheLog(t *testing.T) {
 		return err == nil
 	})
 	defer state.Close()
-	machine, err := MachineState(state)
+	machine, err := rsm.MachineState(state)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -72,7 +72,8 @@ func TestAStateBecomesTheFirstOfAnotherGroup(t *testing.T) {
 	if n := c.query(g2); n != 42 {
 		t.Errorf("the new group begins with %d", n)
 	}
-	if err := c.host(2).Snapshots.LoadState(t.Context(), g2, 1, NewState(bytes.NewReader(number(7)))); !errors.Is(err, ErrHasState) {
+	if err := c.host(2).Snapshots.LoadState(t.Context(), g2, 1,
+		rsm.NewStream(bytes.NewReader(number(7)))); !errors.Is(err, ErrHasState) {
 		t.Errorf("another state: %v", err)
 	}
 	for id := range c.nodes {
@@ -89,7 +90,7 @@ func TestAMemberThatHasNotStartedReadsNoState(t *testing.T) {
 	c.addLoaded(g1, 1)
 	m := c.host(1).member(g1)
 	m.loop.callWait(func() { m.loop.setPace(m, liveness.Halted) })
-	state := NewState(bytes.NewReader(number(7)))
+	state := rsm.NewStream(bytes.NewReader(number(7)))
 	if err := c.host(1).Snapshots.LoadState(t.Context(), g1, 1, state); !errors.Is(err, group.ErrNoMember) {
 		t.Errorf("before the member has started: %v", err)
 	}
@@ -105,7 +106,7 @@ func TestHazard61_OnlyMembersWithTheFirstStateLead(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.addLoaded(g1, 1, 2, 3)
 	c.cutOff(1, true)
-	if err := c.host(1).Snapshots.LoadState(t.Context(), g1, 1, NewState(bytes.NewReader(number(42)))); err != nil {
+	if err := c.host(1).Snapshots.LoadState(t.Context(), g1, 1, rsm.NewStream(bytes.NewReader(number(42)))); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []ident.NodeID{2, 3} {
@@ -133,14 +134,14 @@ func TestHazard61_OnlyMembersWithTheFirstStateLead(t *testing.T) {
 func TestAStateThatBreaksOffIsNotLoaded(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.addLoaded(g1, 1)
-	whole := NewState(bytes.NewReader(number(42)))
+	whole := rsm.NewStream(bytes.NewReader(number(42)))
 	lost := errors.New("the connection is lost")
 	for _, broken := range []io.Reader{strings.NewReader("no state"), io.MultiReader(whole, failingReader{lost})} {
 		if err := c.host(1).Snapshots.LoadState(t.Context(), g1, 1, broken); err == nil {
 			t.Error("a broken state was loaded")
 		}
 	}
-	if err := c.host(1).Snapshots.LoadState(t.Context(), g1, 1, NewState(bytes.NewReader(number(42)))); err != nil {
+	if err := c.host(1).Snapshots.LoadState(t.Context(), g1, 1, rsm.NewStream(bytes.NewReader(number(42)))); err != nil {
 		t.Fatal(err)
 	}
 	c.unseal(g1)
@@ -160,7 +161,8 @@ func TestALoadedGroupDoesNotWaitForALongElectionTimeout(t *testing.T) {
 	spec := Spec{Group: g1, Member: 1, Name: "loaded", Type: "sum", Config: rsm.EncodeConfig(group.Config{ElectionTimeout: time.Minute}), Loaded: true,
 		InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}}}
 	c.cutOff(1, true)
-	if err := errors.Join(c.host(1).Lifecycle.Start(spec, nil), c.host(1).Snapshots.LoadState(t.Context(), g1, 1, NewState(bytes.NewReader(number(42))))); err != nil {
+	if err := errors.Join(c.host(1).Lifecycle.Start(spec, nil),
+		c.host(1).Snapshots.LoadState(t.Context(), g1, 1, rsm.NewStream(bytes.NewReader(number(42))))); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("it asks for votes", func() bool { info, _ := c.host(1).Directory.Info(g1); return info.Role == consensus.PreCandidate })

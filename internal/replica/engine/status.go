@@ -11,58 +11,18 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/resting"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/roster"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
 // Info is what a member publishes about itself after each change.
-type Info struct {
-	Group       ident.GroupID
-	Name, Type  string
-	Member      ident.MemberID
-	Role        consensus.Role
-	Term        uint64
-	Leader      ident.NodeID // 0 while unknown
-	ConfigIndex uint64
-	Asleep      bool
-	Unloaded    bool   // it sleeps, and is on disk only. Without a Leader, the group elects one when it is called
-	OnlyVoter   bool   // the group has no other voter
-	Sealed      uint64 // number of the removal that closed the group, 0 if none; see also Ended
-	Fenced      uint64 // number of the recovery that fences the member, 0 if none; see ExportUnsafe
-	Failed      error  // why the member was stopped, nil while it runs
-	// Divided is set on the leader if the states of the members differ and there is no majority with the same state. It says
-	// where, and which commands may be the cause.
-	Divided string
-	// Unsaved is why the machine could not write its state for the last snapshot.
-	Unsaved string
-
-	awaitsTurn bool                     // then it counts as Asleep, see member.turnAt
-	config     *consensus.Configuration // nil while the member is on disk only, or being loaded
-}
-
-// Ended reports whether the group has ended itself.
-func (i *Info) Ended() bool { return i.Sealed == lifecycle.EndedSeal }
-
-// hasTrouble reports whether the member has failed, differs from others or cannot save its state.
-func (i *Info) hasTrouble() bool { return i.Failed != nil || i.Divided != "" || i.Unsaved != "" }
-
-// onlyDozes reports whether a change from an earlier Info is not worth a report, see publish.
-func (i *Info) onlyDozes(before *Info) bool {
-	was, justLoaded := *before, before.config == nil
-	if was.Asleep = i.Asleep; justLoaded {
-		was.config = i.config
-	}
-	if was != *i || i.Leader == 0 {
-		return false
-	}
-	return i.Role != consensus.Leader || i.Sealed == 0 && (i.Asleep != before.Asleep || justLoaded)
-}
+type Info = roster.Info
 
 // Info returns what this node's member of a group last published. It waits for nothing.
 func (h *Directory) Info(g ident.GroupID) (Info, bool) {
@@ -173,8 +133,8 @@ func (m *member) publish() {
 	info := &Info{
 		Group: m.spec.Group, Name: m.spec.Name, Type: m.spec.Type, Member: m.spec.Member,
 		Role: m.core.Role(), Term: m.core.Term(), ConfigIndex: m.core.ConfigIndex(),
-		Asleep: m.core.Asleep() || m.turnAt != 0, awaitsTurn: m.turnAt != 0, OnlyVoter: len(m.core.Configuration().Voters) == 1, Sealed: m.applier.Sealed(), Fenced: m.fenced, Failed: m.failed,
-		config: m.core.Configuration(),
+		Asleep: m.core.Asleep() || m.turnAt != 0, AwaitsTurn: m.turnAt != 0, OnlyVoter: len(m.core.Configuration().Voters) == 1, Sealed: m.applier.Sealed(), Fenced: m.fenced, Failed: m.failed,
+		Config: m.core.Configuration(),
 	}
 	if id := m.core.Leader(); id == m.core.ID() && id != 0 {
 		info.Leader = m.host.node
@@ -183,7 +143,7 @@ func (m *member) publish() {
 	}
 	info.Unsaved = m.unsaved()
 	if m.checksums.audit != nil {
-		info.Divided = m.checksums.audit.divided
+		info.Divided = m.checksums.audit.WhyDivided
 	}
 	if m.failed != nil {
 		info.Role, info.Leader = consensus.Follower, 0
@@ -195,7 +155,7 @@ func (m *member) publish() {
 	if elected := info.Role == consensus.Leader && (before.Role != info.Role || before.Term != info.Term); elected && m.host.config.OnElected != nil {
 		m.host.config.OnElected(*info)
 	}
-	if m.host.config.OnChange != nil && !info.onlyDozes(before) {
+	if m.host.config.OnChange != nil && !info.OnlyDozes(before) {
 		m.host.config.OnChange(*info)
 	}
 }
@@ -246,37 +206,14 @@ func (h *Directory) Status(ctx context.Context, g ident.GroupID) (Status, error)
 
 // unloadedStatus returns everything about an unloaded member, and does not load it.
 func (h *Directory) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Status, error) {
-	k := store.Key{Group: g, Member: u.Common.Member}
-	s, body, err := h.store.OpenSnapshot(k)
+	s, err := resting.ReadStatus(&h.disk, g, u)
 	if err != nil {
 		return Status{}, err
 	}
-	defer body.Close()
-	config, err := consensus.DecodeConfiguration(s.Config)
-	if err != nil {
-		return Status{}, err
-	}
-	settings, err := rsm.ReadConfig(body)
-	if err != nil {
-		return Status{}, err
-	}
-	s.Size += h.rowBytes(g, k.Member)
-	info, last, lastTerm := h.infoOf(g, u), u.Last(), s.Term
-	if last > s.Index { // the log has more
-		entries, err := h.wal.Entries(durable.LogKey(k), last, last+1, 1)
-		if err != nil {
-			return Status{}, err
-		}
-		lastTerm = entries[0].Term
-	}
-	return Status{
-		Info: info, Config: settings, SnapshotSize: s.Size, Load: traffic.Load{Bytes: s.Size, Timers: int64(u.Timers)},
-		Core: consensus.Status{
-			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.Rested().Leader, Commit: u.Index, Applied: u.Index, LastTerm: lastTerm,
-			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.ConfigIndex, Asleep: true, Behind: h.health.behind.Of(g),
-			ChangePending: u.Common.Changing,
-		},
-	}, nil
+	info, size := h.infoOf(g, u), s.SnapshotSize+h.disk.RowBytes(g, u.Common.Member)
+	s.Core.Role, s.Core.Behind = info.Role, h.health.behind.Of(g)
+	load := traffic.Load{Bytes: size, Timers: int64(u.Timers)}
+	return Status{Info: info, Core: s.Core, Config: s.Config, SnapshotSize: size, Load: load}, nil
 }
 
 // Spec returns the description with which a hosted member was started.
@@ -341,7 +278,7 @@ func (h *Reports) LoadPending(ctx context.Context, g ident.GroupID, limit int) (
 func (h *Reports) Busiest(order traffic.LoadOrder, limit int, listed func(ident.GroupID) bool) traffic.Busiest {
 	var out traffic.Busiest
 	var led []traffic.GroupLoad
-	rows := h.allRowBytes()
+	rows := h.disk.AllRowBytes()
 	v := h.members.View()
 	loaded := v.Loaded()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
@@ -373,7 +310,9 @@ func (h *Reports) LoadsOf(groups []ident.GroupID) (led []traffic.GroupLoad) {
 	for _, g := range groups {
 		switch m, u := h.find(g); {
 		case u != nil && u.Common.Serves():
-			led = append(led, traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: u.Size + h.rowBytes(g, u.Common.Member), Timers: int64(u.Timers)}})
+			led = append(led, traffic.GroupLoad{
+				Group: g, Load: traffic.Load{Bytes: u.Size + h.disk.RowBytes(g, u.Common.Member), Timers: int64(u.Timers)},
+			})
 		case m != nil && m.info.Load().Role == consensus.Leader:
 			led = append(led, traffic.GroupLoad{Group: g, Load: m.measured(now)})
 		}

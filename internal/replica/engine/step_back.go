@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
@@ -77,7 +78,7 @@ func (h *Health) judgeSpeed(now int64, peers []liveness.Vitals) (liveness.SlowCa
 	log := h.wal.Stats()
 	sums := liveness.Totals{At: now, Syncs: log.Rounds, Written: log.Bytes, Syncing: log.Busy}
 	if !h.config.Manual {
-		sums.CPU = processCPU()
+		sums.CPU = cpu.Used()
 	}
 	if at := h.clock.agreed.LastTick(); at != 0 {
 		h.speed.Paused(now - at - int64(h.tick)) // after a pause, the heartbeat may run before the tick

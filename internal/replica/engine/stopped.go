@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
@@ -15,7 +16,8 @@ import (
 
 // staysStopped reports whether that is so for the member of a record.
 func (h *Lifecycle) staysStopped(r *durable.Record) bool {
-	return r.Differs != nil && *r.Differs == setBackMark && r.Fenced == 0 && !r.Group.IsCatalog() && h.types[r.Type] != nil
+	return r.Differs != nil && *r.Differs == damage.SetBackMark && r.Fenced == 0 && !r.Group.IsCatalog() &&
+		h.types[r.Type] != nil
 }
 
 // startStopped is start for such a member.
@@ -25,17 +27,18 @@ func (h *Lifecycle) startStopped(spec *Spec) error {
 		return h.notAdded(spec)
 	}
 	h.maintenance.NoteArrival(spec.Group)
-	h.limited.Log(slog.LevelError, "set back", "a member failed and was stopped", "group", spec.Name, "group_id", spec.Group, "member", spec.Member, "reason", ErrSetBack)
+	h.limited.Log(slog.LevelError, "set back", "a member failed and was stopped", "group", spec.Name,
+		"group_id", spec.Group, "member", spec.Member, "reason", damage.ErrSetBack)
 	return nil
 }
 
 // stoppedError is the failure of a stopped member. Making one allocates nothing.
 type stoppedError residency.Stopped
 
-var stoppedCauses = []error{group.ErrMemberFailed, ErrSetBack}
+var stoppedCauses = []error{group.ErrMemberFailed, damage.ErrSetBack}
 
 func (e *stoppedError) Error() string {
-	return fmt.Sprintf("group %q: %v: %v", e.Name, group.ErrMemberFailed, ErrSetBack)
+	return fmt.Sprintf("group %q: %v: %v", e.Name, group.ErrMemberFailed, damage.ErrSetBack)
 }
 
 func (e *stoppedError) Unwrap() []error { return stoppedCauses }
@@ -70,12 +73,12 @@ func (h *loader) loadStopped(g ident.GroupID) {
 		return
 	}
 	r, _ := h.directory.stoppedRecord(g, s) // it can be destroyed even if its record is damaged
-	r.Differs = &setBackMark
+	r.Differs = new(damage.SetBackMark)
 	m := h.newMember(r)
 	m.info.Store(new(stoppedInfo(g, s)))
 	m.loop.callWait(func() {
 		if h.members.ReplaceStopped(g, s, m) {
-			m.begin(false, ErrSetBack)
+			m.begin(false, damage.ErrSetBack)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 )
 
@@ -31,11 +32,11 @@ func TestAMemberThatWasSetBackIsNotKeptInMemory(t *testing.T) {
 	_, _, refusals["applied"] = h.Calls.Applied(g1)
 	h.loader.load(g1, false, 0, func(err error) { refusals["load"] = err })
 	for _, name := range []string{"info", "command", "state", "applied", "load"} {
-		if err := refusals[name]; !errors.Is(err, group.ErrMemberFailed) || !errors.Is(err, ErrSetBack) {
+		if err := refusals[name]; !errors.Is(err, group.ErrMemberFailed) || !errors.Is(err, damage.ErrSetBack) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	damaged := h.Directory.ActiveIf(func(i *Info) bool { return IsDamage(i.Failed) })
+	damaged := h.Directory.ActiveIf(func(i *Info) bool { return damage.Is(i.Failed) })
 	spec, _ := h.Directory.Spec(g1)
 	if len(damaged) != 1 || len(h.Directory.Hosted()) != 1 || h.Directory.Usage(traffic.Heavy{}).Members != 1 || len(spec.InitialVoters) != 3 {
 		t.Errorf("it is listed as %+v, and started as %+v", damaged, spec)

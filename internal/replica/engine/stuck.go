@@ -19,51 +19,15 @@ const (
 	slowChecks        = 3
 )
 
-// watchCalls checks the slots until the host is closed. Close needs the checks too, but may never end.
-func (h *Host) watchCalls(closed <-chan struct{}) {
-	t := time.NewTicker(h.config.StuckAfter / stuckChecks)
-	defer t.Stop()
-	for closing := 0; closing < 4*stuckChecks; {
-		select {
-		case <-closed:
-			return
-		case <-t.C:
-		}
-		if h.ctx.Err() != nil {
-			closing++
-		}
-		var last watchdog.Call
-		for _, r := range h.calls.Check() {
-			switch {
-			case r.Call == last:
-			case r.Kind == watchdog.Hook:
-				h.log.Warn("a hook does not return; the group takes no commands until it does", "hook", r.Operation, "group", r.Name, "stack", r.Stack)
-			default:
-				h.log.Error("a call of the program does not return; its group waits for it", "group", r.Name, "call", r.Call.String(), "for", r.For, "stack", r.Stack)
-			}
-			last = r.Call
-		}
-	}
-}
-
 // StuckCalls returns the calls of the program that have not returned for HostConfig.StuckAfter, by group. Their members may be gone.
 func (h *Reports) StuckCalls() []watchdog.Report { return h.calls.Stuck() }
 
 // StuckAfter returns HostConfig.StuckAfter. A query waits for a running command for at most that long.
 func (h *Calls) StuckAfter() time.Duration { return h.config.StuckAfter }
 
-// A Substitute starts a worker in place of one that is slow. The slow one calls back when it is done.
-type Substitute func() (back func())
-
-// Slow implements watchdog.Owner.
-func (s Substitute) Slow() func() { return s() }
-
-// Stuck implements watchdog.Owner.
-func (Substitute) Stuck(watchdog.Call) func() { return nil }
-
 // QueryOnWorker is QueryLocal at a leader, for a goroutine that other groups need too.
 func (h *Calls) QueryOnWorker(
-	ctx context.Context, g ident.GroupID, q typedef.Query, s Substitute,
+	ctx context.Context, g ident.GroupID, q typedef.Query, s watchdog.Substitute,
 ) (result []byte, err error) {
 	h.calls.Run(g, "", s, func(*watchdog.Slot) { result, err = h.QueryLocal(ctx, g, q) })
 	return result, handOverFor(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 )
 
@@ -48,7 +49,7 @@ func TestHazard292_ReadsReachTheFollowersThatNeedThem(t *testing.T) {
 		}
 	}
 	for range 3 {
-		time.Sleep(askAllEvery)
+		time.Sleep(reads.AskAllEvery)
 		if n := asked(calls.Grant); n != 2 {
 			t.Errorf("a read after a pause asks %d followers, want both", n)
 		}

@@ -60,34 +60,19 @@ func (m *member) reportDropped(p *queue.Proposal) {
 	m.applier.Report(c, p.Trace)
 }
 
-// grantWaits is what a query has waited for until its ReadGrant.
-type grantWaits struct {
-	at                     int64 // monotonic time of the grant
-	early, quorum, applied time.Duration
-	locked                 bool // applied includes the wait for a transaction
-}
-
-// waits returns those of a round that is granted now.
-func (r *readRound) waits(now int64) grantWaits {
-	return grantWaits{
-		at: now, quorum: time.Duration(r.allowedAt - r.began), applied: time.Duration(now - r.allowedAt),
-		locked: r.lockedAt != 0,
-	}
-}
-
 // AfterGrant returns the context for a query that has a grant. It tells the slow log and the trace how long the query has waited.
 func (h *Calls) AfterGrant(ctx context.Context, g *ReadGrant) context.Context {
-	if g.member == nil || g.member.spec.Group.IsCatalog() {
+	if g.Member == nil || g.Member.spec.Group.IsCatalog() {
 		return ctx
 	}
-	r, w := h.Timing(), &g.waits
-	queued := time.Duration(scheduler.Elapsed(h.exec) - w.at)
-	if !r.Slow(10*(w.early+w.quorum+w.applied+queued)) && timing.ProgressOf(ctx) == nil {
+	r, w := h.Timing(), &g.Waits
+	queued := time.Duration(scheduler.Elapsed(h.exec) - w.At)
+	if !r.Slow(10*(w.Early+w.Quorum+w.Applied+queued)) && timing.ProgressOf(ctx) == nil {
 		return ctx
 	}
-	ctx = r.Waited(ctx, timing.Queue, w.early)
-	ctx = r.Waited(ctx, timing.Quorum, w.quorum)
-	ctx = r.Waited(ctx, inflight.WaitPhase(w.locked), w.applied)
+	ctx = r.Waited(ctx, timing.Queue, w.Early)
+	ctx = r.Waited(ctx, timing.Quorum, w.Quorum)
+	ctx = r.Waited(ctx, inflight.WaitPhase(w.Locked), w.Applied)
 	return r.Waited(ctx, timing.Queue, queued)
 }
 
@@ -98,14 +83,6 @@ func (h *Calls) Waited(ctx context.Context, p timing.Phase, since int64) context
 
 // noticeableWait is how long a query must have waited for its event loop before that is worth an allocation.
 const noticeableWait = time.Millisecond
-
-// afterWaiting makes the grant that done gets include the nanoseconds for which the query has waited for its member's load or event loop.
-func afterWaiting(nanos int64, done func(ReadGrant, error)) func(ReadGrant, error) {
-	return func(g ReadGrant, err error) {
-		g.waits.early += time.Duration(nanos)
-		done(g, err)
-	}
-}
 
 // timeNew records a query to a group that does not exist, if it was slow. It began at a monotonic time.
 func (h *Calls) timeNew(name, typeName string, q []byte, began int64) {

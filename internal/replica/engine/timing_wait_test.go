@@ -18,7 +18,7 @@ func TestAGrantCountsTheWaitForABusyEventLoop(t *testing.T) {
 		h.Calls.Grant(g1, func(g ReadGrant, _ error) { granted <- g })
 		time.Sleep(busy)
 	})
-	if w := (<-granted).waits; w.early < busy {
+	if w := (<-granted).Waits; w.Early < busy {
 		t.Errorf("the query has waited for %v, and its grant says %+v", busy, w)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/progress"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 )
 
@@ -97,41 +98,10 @@ func askMember[T any](ctx context.Context, h *loader, g ident.GroupID, f func(*m
 	})
 }
 
-// progressWait waits until the status of a leader shows something.
-type progressWait struct {
-	reached func(*consensus.Status) bool
-	then    func()
-	until   int64 // monotonic
-	news    bool  // the log of a member may have grown since reached was asked
-}
-
 // WhenLeaderSees calls then as soon as reached is true of the status of this node's member of a group. It calls nothing if the member does not
 // lead, if that takes longer than within, or after the next call for the group. Both functions run on the event loop, and must not block.
 func (h *Lifecycle) WhenLeaderSees(g ident.GroupID, within time.Duration, reached func(*consensus.Status) bool, then func()) {
 	h.loader.onLoop(g, func(error) {}, func(m *member) {
-		m.progress = &progressWait{reached, then, m.loop.now() + int64(within), true}
+		m.progress = progress.NewWait(reached, then, m.loop.now()+int64(within))
 	})
-}
-
-// note is called when a member has stored entries. p may be nil.
-func (p *progressWait) note() {
-	if p != nil {
-		p.news = true
-	}
-}
-
-// check calls the waiter if the status shows what it waits for, and reports whether the wait is over.
-func (p *progressWait) check(core *consensus.Core, leads bool, now func() int64) (over bool) {
-	if !p.news && leads {
-		return false
-	}
-	s := core.Status()
-	switch p.news = false; {
-	case s.Role != consensus.Leader || now() > p.until:
-		return true
-	case p.reached(&s):
-		p.then()
-		return true
-	}
-	return false
 }

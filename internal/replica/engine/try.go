@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -57,9 +58,9 @@ func (h *Calls) Try(
 	}
 	m.traffic.Add(h.exec.Monotonic(), 0, 1)
 	if m.applier.Ledger().ReadsWait && !t.Holding {
-		h.grant(g, readForTrial, r.granted)
+		h.grant(g, reads.ForTrial, r.granted)
 	} else {
-		r.granted(ReadGrant{member: m}, nil)
+		r.granted(ReadGrant{Member: m}, nil)
 	}
 }
 
@@ -75,7 +76,7 @@ func (h *Calls) admitTrial(t typedef.Trial) typedef.Trial {
 }
 
 func (r *trialRun) granted(grant ReadGrant, err error) {
-	m := grant.member
+	m := grant.Member
 	if err == nil {
 		err = m.applier.Busy()
 	}
@@ -140,12 +141,12 @@ func (r *trialRun) report(grant *ReadGrant, began int64) {
 	if r.trace == nil && !r.calls.Timing().Slow(time.Duration(now-r.received)) {
 		return
 	}
-	a, waits := &grant.member.applier, &grant.waits
+	a, waits := &grant.Member.applier, &grant.Waits
 	c := a.Describe(timing.Trial, r.trial.Operation())
 	c.Rows = applier.RowsOf(r.used)
-	c.Add(timing.Queue, waits.early)
-	c.Add(timing.Quorum, waits.quorum)
-	c.Add(inflight.WaitPhase(waits.locked), waits.applied)
+	c.Add(timing.Queue, waits.Early)
+	c.Add(timing.Quorum, waits.Quorum)
+	c.Add(inflight.WaitPhase(waits.Locked), waits.Applied)
 	c.Add(timing.Queue, time.Duration(began-r.received)-c.Took())
 	c.Add(timing.Code, time.Duration(now-began))
 	a.Report(c, r.trace)

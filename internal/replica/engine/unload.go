@@ -27,7 +27,7 @@ func (h *Directory) MayElect(g ident.GroupID) bool {
 	if u != nil {
 		return h.health.tally(u).Quorum()
 	}
-	return m == nil || m.info.Load().config == nil || !h.health.peers.LacksQuorum(m.info.Load().config)
+	return m == nil || m.info.Load().Config == nil || !h.health.peers.LacksQuorum(m.info.Load().Config)
 }
 
 // tally counts the voters of an unloaded member's group.
@@ -59,7 +59,7 @@ func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 // idleUntilDue is like idle for a member that may have something to do at a later time, see Applier.NextDue.
 func (m *member) idleUntilDue() bool {
 	changesLeader := m.handover.Awaited() || m.campaigns || len(m.election.electing) > 0
-	hasCalls := !m.queue.isEmpty() || m.inflight.Len() > 0 || len(m.reads.arrived)+len(m.reads.rounds) > 0
+	hasCalls := !m.queue.isEmpty() || m.inflight.Len() > 0 || m.reads.Arrived()+m.reads.Len() > 0
 	return m.fenced == 0 && !changesLeader && !hasCalls && m.leaseChange == (leaseChange{}) && !m.applier.ServesProgram()
 }
 
@@ -81,7 +81,7 @@ func (l *eventLoop) putOff(m *member, as liveness.Pace, d time.Duration) {
 
 // mayUnload takes a turn to unload a member, if there is one.
 func (l *eventLoop) mayUnload() bool {
-	return l.host.loader.saver.hasRoom() && l.unloads.Take()
+	return l.host.loader.saver.HasRoom() && l.unloads.Take()
 }
 
 // leaveSoon is called when a member may no longer have to wait before it is unloaded.
@@ -124,9 +124,9 @@ func (l *eventLoop) unload(m *member) {
 		case !a.Snapshots.MaySnapshot(l.now()):
 		case !m.core.Asleep(): // a message of this iteration has woken it, and its last entries may never be committed
 		case stored:
-			h.loader.saver.saveIdle(&a.Snapshots, func() error { return m.disk.SaveIdle(mark, m.fence) }, func() { l.call(m.leaveSoon) })
+			h.loader.saver.SaveIdle(&a.Snapshots, func() error { return m.disk.SaveIdle(mark, m.fence) }, func() { l.call(m.leaveSoon) })
 		default:
-			h.loader.saver.saveLast(&a.Snapshots)
+			h.loader.saver.SaveLast(&a.Snapshots)
 		}
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry))
 		return

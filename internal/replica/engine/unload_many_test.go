@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/saving"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
@@ -175,7 +176,7 @@ func TestManyMembersAreUnloadedTogether(t *testing.T) {
 			t.Error("a timer waits until others are unloaded")
 		}
 	})
-	if n := int(s.open.Load()); n >= maxSaving+len(h.loops) {
+	if n := int(s.open.Load()); n >= saving.MaxLarge+len(h.loops) {
 		t.Errorf("%d snapshots are written at the same time", n)
 	}
 	close(s.goOn)

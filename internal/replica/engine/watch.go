@@ -4,6 +4,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 )
@@ -15,12 +16,12 @@ import (
 // left is as for watch.Table.Poll. done is called exactly once, from any goroutine, and must not block.
 func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, left func() error, done func(watch.Answer, error)) {
 	if known.Index == 0 {
-		h.grant(g, readForWatch, func(grant ReadGrant, err error) {
+		h.grant(g, reads.ForWatch, func(grant ReadGrant, err error) {
 			if err != nil {
 				done(watch.Answer{}, err)
 				return
 			}
-			grant.member.startPoll(query, watch.Known{Index: grant.Index}, left, done)
+			grant.Member.startPoll(query, watch.Known{Index: grant.Index}, left, done)
 		})
 		return
 	}

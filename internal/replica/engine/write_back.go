@@ -3,14 +3,12 @@ package engine
 import (
 	"context"
 	"log/slog"
-	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
 // leaveBefore unloads a member that waits for a snapshot which is written and not durable yet, and defers that snapshot. It returns false, and does nothing, if
@@ -57,51 +55,7 @@ func (h *loader) writeBackNow(g ident.GroupID) {
 func (h *loader) writeBackAll(batch []*residency.Deferred) {
 	for i, d := range batch {
 		d.Header.Patient = i < len(batch)-1 // loads may wait
-		h.commitDeferred(d, func(err error) { h.loopOf(d.Key.Group).call(func() { h.wroteBack(d, err) }) })
-	}
-}
-
-// commitDeferred makes a snapshot durable. done must not block. Close waits for it.
-func (h *loader) commitDeferred(d *residency.Deferred, done func(error)) {
-	h.writingBack.Add(1)
-	ended := func(err error) {
-		defer h.writingBack.Done()
-		if err != nil {
-			d.Writer.Abort()
-		}
-		done(err)
-	}
-	if w, queues := d.Writer.(store.QueuingWriter); queues && !h.config.Manual {
-		w.CommitThen(d.Header, ended)
-	} else {
-		ended(d.Writer.Commit(d.Header))
-	}
-}
-
-// saveDeferred writes all deferred snapshots of a host whose event loops have ended, and deletes the logs that they replace.
-func (s *lastSnapshots) saveDeferred() {
-	h := s.host
-	all := h.members.TakeAll()
-	saved := make([]atomic.Bool, len(all))
-	for i, d := range all {
-		if s.begin(cap(s.done)) {
-			h.loader.commitDeferred(d, func(err error) {
-				saved[i].Store(err == nil)
-				s.done <- err
-			})
-		}
-	}
-	if s.wait(0); len(all) == 0 || s.ended != "" {
-		return
-	}
-	b := h.wal.NewBatch()
-	for i, d := range all {
-		if saved[i].Load() {
-			b.Delete(durable.LogKey(d.Key))
-		}
-	}
-	if h.submit(b, false, nil) != nil { // then each log stays until its member is unloaded again
-		b.Discard()
+		h.saver.CommitDeferred(d, func(err error) { h.loopOf(d.Key.Group).call(func() { h.wroteBack(d, err) }) })
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -124,7 +125,7 @@ func (s *Scrubber) scrub(ctx context.Context) error {
 		}
 		s.update(func() {
 			switch s.status.Checked++; {
-			case engine.IsDamage(err):
+			case damage.Is(err):
 				s.status.Damaged++
 				s.found++
 			case err != nil:
@@ -143,7 +144,7 @@ func (s *Scrubber) scrub(ctx context.Context) error {
 	if err != nil {
 		s.Log.Error("a scrub cannot read the log", "error", err)
 		s.update(func() { // it counts as one member, unless it may have been counted with them
-			switch damage := engine.IsDamage(err); {
+			switch damage := damage.Is(err); {
 			case damage && s.status.Damaged == 0:
 				s.status.Damaged++
 				s.found++

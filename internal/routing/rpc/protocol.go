@@ -79,14 +79,14 @@ const (
 	OpOnlyHere                            // engine.OnlyHere: the objects that only the build there can serve
 	OpSettle                              // control.settleRequest: what others lose if the group is removed
 	OpBacksUp                             // no body: whether a backup runs there; with a byte: one that others must wait for
-	OpRows                                // engine.RowsRequest: the tables of a group, and a page of one
+	OpRows                                // applier.RowsRequest: the tables of a group, and a page of one
 	OpErase                               // erase.request: how far the node is with an erase, or how far the logs of some members go
 	OpUsage                               // traffic.Heavy: the traffic.Usage there
 	OpCopying                             // a duration: see engine.Snapshots.Copying
 	OpTicketQuery                         // group(8) ticket(16) body: an OpQuery that can be canceled
 	OpCancelQuery                         // ticket(16): nobody waits for that query any longer
 	OpRefuse                              // peers.TooOld, a list: the processes that the sender refuses because of their release
-	OpSeeds                               // groups: an engine.Seed for some of them
+	OpSeeds                               // groups: a resting.Seed for some of them
 	OpBatch                               // reconcile.BatchRequest: one round of a batch of moves
 	OpScanList                            // scan.listRequest: which groups a scan reads
 	OpScan                                // scan.request: the next rows of some groups that are led there

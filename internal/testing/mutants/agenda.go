@@ -13,7 +13,7 @@ var agendaMutants = []Mutant{
 		Old: "case leader != 0 && leader != h.node,", New: "case u.Common.LeaderNode != 0 && leader != h.node,", CaughtBy: unloadedTimersFire,
 	},
 	{
-		Name: "restart-forgets-the-timers-on-disk", Hazard: 210, File: "internal/replica/engine/resume.go",
+		Name: "restart-forgets-the-timers-on-disk", Hazard: 210, File: "internal/replica/engine/resting/resume.go",
 		Old: "Due: applier.DueAfterStart(mark.Due, typ.removeAfter),", New: "Due: 0 * applier.DueAfterStart(mark.Due, typ.removeAfter),", CaughtBy: unloadedTimersFire,
 	},
 	{

@@ -175,15 +175,15 @@ var consensusMutants = []Mutant{
 		CaughtBy: "./consensus -run ^TestHazard292_",
 	},
 	{
-		Name: "thrifty-read-keeps-the-commit-from-a-follower", Hazard: 292, File: "internal/replica/engine/loop.go",
+		Name: "thrifty-read-keeps-the-commit-from-a-follower", Hazard: 292, File: "internal/replica/engine/reads/rounds.go",
 		Level: ByTest, Why: "it only delays a read at a follower, after a message was lost",
-		Old: "r.member.reads.allDue = 0", New: "_ = r",
+		Old: "rs.allDue = 0", New: "_ = rs",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard292_",
 	},
 	{
-		Name: "thrifty-reads-let-a-follower-fall-asleep", Hazard: 292, File: "internal/replica/engine/read.go",
+		Name: "thrifty-reads-let-a-follower-fall-asleep", Hazard: 292, File: "internal/replica/engine/reads/rounds.go",
 		Level: ByTest, Why: "it only costs the load of a follower",
-		Old: "rs.allDue = now + int64(askAllEvery)", New: "rs.allDue = now + int64(time.Hour)",
+		Old: "rs.allDue = now + int64(AskAllEvery)", New: "rs.allDue = now + int64(time.Hour)",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard292_",
 	},
 	{

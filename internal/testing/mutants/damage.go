@@ -17,11 +17,11 @@ var damageMutants = []Mutant{
 	},
 	{
 		Name: "member-without-a-record-begins-anew", Hazard: 139, File: "internal/replica/engine/lifecycle.go", Level: ByFleets,
-		Old: "if trust == TrustNone && !spec.Group.IsCatalog() {", New: "if false {",
+		Old: "if trust == damage.TrustNone && !spec.Group.IsCatalog() {", New: "if false {",
 		CaughtBy: harmedFleets,
 	},
 	{
-		Name: "members-go-on-with-an-old-log", Hazard: 139, File: "internal/replica/engine/damage.go", Level: ByFleets,
+		Name: "members-go-on-with-an-old-log", Hazard: 139, File: "internal/replica/engine/damage/trust.go", Level: ByFleets,
 		Old: "logged && !all {", New: "logged {",
 		CaughtBy: harmedFleets,
 	},

@@ -76,8 +76,10 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/replica/engine -run ^TestHazard44_AMessageOfALeaderEndsTheSilenceOfANode$",
 	},
 	{
-		Name: "hung-node-keeps-its-sleeping-groups", Hazard: 137, File: "internal/replica/engine/send.go", Level: ByTest,
-		Old: "len(b) > messageHeader && keepsLeadership(consensus.MessageKind(b[messageHeader]))", New: "len(b) > messageHeader",
+		Name: "hung-node-keeps-its-sleeping-groups", Hazard: 137, File: "internal/replica/engine/routes/routes.go",
+		Level:    ByTest,
+		Old:      "len(b) > MessageHeader && KeepsLeadership(consensus.MessageKind(b[MessageHeader]))",
+		New:      "len(b) > MessageHeader",
 		Why:      "in the simulator who waits for a hanging disk asks another node in the end",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard137_OnlyALeader",
 	},
@@ -186,13 +188,13 @@ var groupMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "read-answered-before-its-index-is-applied", Hazard: 18, File: "internal/replica/engine/read.go",
-		Old: "b.index > m.appliedAt || b.waitsForDecision", New: "b.waitsForDecision",
+		Name: "read-answered-before-its-index-is-applied", Hazard: 18, File: "internal/replica/engine/reads/rounds.go",
+		Old: "b.index > m.Applied() || b.waitsForDecision", New: "b.waitsForDecision",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "lease-read-before-its-index-is-applied", Hazard: 16, File: "internal/replica/engine/lease.go",
-		Old: " || index > m.appliedAt", New: "",
+		Name: "lease-read-before-its-index-is-applied", Hazard: 16, File: "internal/replica/engine/reads/lease.go",
+		Old: " || index > m.Applied()", New: "",
 		CaughtBy: simulated,
 	},
 	{
@@ -204,7 +206,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "answer-outlasts-its-term", Hazard: 19, File: "internal/replica/engine/read.go",
 		Level: ByTest, Why: "a member would have to lose and regain the lead while it computes one answer",
-		Old: " && now.term == g.term", New: "",
+		Old: " && now.Term == g.Term", New: "",
 		CaughtBy: "./internal/replica/engine -run ^TestAnAnswerOutlastsItsLeaseButNotItsTerm$",
 	},
 	{
@@ -241,7 +243,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "grant-serves-another-member", Hazard: 37, File: "internal/replica/engine/read.go",
 		Level: ByTest, Why: "nor is a member replaced within that time",
-		Old: "g.member != nil && h.member(g.member.spec.Group) != g.member", New: "false",
+		Old: "g.Member != nil && h.member(g.Member.spec.Group) != g.Member", New: "false",
 		CaughtBy: "./internal/replica/engine -run ^TestAGrantIsForOneMember$",
 	},
 	{

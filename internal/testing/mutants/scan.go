@@ -26,7 +26,7 @@ var scanMutants = []Mutant{
 	},
 	{
 		Name: "scan-is-a-use", Hazard: 330, File: "internal/replica/engine/scan.go", Level: ByTest,
-		Old: "h.awaitGrant(ctx, g, readForScan)", New: "h.awaitGrant(ctx, g, readQuery)",
+		Old: "h.awaitGrant(ctx, g, reads.ForScan)", New: "h.awaitGrant(ctx, g, reads.Query)",
 		Why:      "the model has no scans during the long waits in which groups expire",
 		CaughtBy: "./internal/testing/integration/storage -run ^TestHazard330_AScanIsNoUse$",
 	},

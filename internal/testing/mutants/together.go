@@ -46,7 +46,7 @@ var togetherMutants = []Mutant{
 		Old: "case c == nil || c.number < number:", New: "case c == nil || c.number <= number:", CaughtBy: moneyIsConserved,
 	},
 	{
-		Name: "query-does-not-wait-for-the-decision", Hazard: 231, File: "internal/replica/engine/ledger.go",
+		Name: "query-does-not-wait-for-the-decision", Hazard: 231, File: "internal/replica/engine/reads/rounds.go",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,faults"),
 		Old: "(r.lockedAt == 0 || r.lockedAt == l.Since)", New: "r.lockedAt == l.Since", CaughtBy: "./fleet -run ^TestHazard231_",
 	},

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"syscall"
 
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -309,7 +309,7 @@ func (d *disk) count(err error) {
 
 // excusesMember reports whether this disk may cause a member to fail with err.
 func (d *disk) excusesMember(err error) bool {
-	return d.dying || d.excuses(err) || d.harm.open && engine.IsDamage(err)
+	return d.dying || d.excuses(err) || d.harm.open && damage.Is(err)
 }
 
 // forget marks everything on the disk as lost. Entries still count as replicated where the

@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -106,7 +106,7 @@ func (n *node) isSetBack(g ident.GroupID) bool {
 		return false
 	}
 	info, _ := n.host.Directory.Info(g)
-	return errors.Is(info.Failed, engine.ErrSetBack)
+	return errors.Is(info.Failed, damage.ErrSetBack)
 }
 
 // wasAlone reports whether the only voter of the group is on a lost disk. The group was

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/storage/rollback"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -124,7 +125,8 @@ func (f *fleetRun) harmed(n *node) {
 // rebuilt reports whether no damaged member of a node is left, and no group counts on one.
 func (f *fleetRun) rebuilt(n *node) bool {
 	h := &n.disk.harm
-	if !f.machineOf(n).serves() || h.unchecked || len(h.rotten) > 0 || n.disk.rowsHarmed() || n.host.Lifecycle.Trust() != engine.TrustNew ||
+	if !f.machineOf(n).serves() || h.unchecked || len(h.rotten) > 0 || n.disk.rowsHarmed() ||
+		n.host.Lifecycle.Trust() != damage.TrustNew ||
 		len(n.host.Directory.ActiveIf(func(i *engine.Info) bool { return i.Failed != nil })) > 0 {
 		return false
 	}

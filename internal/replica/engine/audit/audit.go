@@ -46,6 +46,7 @@ type Audit struct {
 	answers []Checksum
 	equal   uint64 // last index at which all voters had the same checksum
 
+	WhyDivided string // set by the leader, see roster.Info.Divided
 }
 
 // Checksum is what a member says about its state.

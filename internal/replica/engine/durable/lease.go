@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -41,4 +42,14 @@ func (m *Member) WithLease(first group.Config) group.Config {
 		first.HeartbeatInterval, first.ElectionTimeout, first.LeaseDrift = l.Heartbeat, l.Election, l.Drift
 	}
 	return first
+}
+
+// CheckLeaseChange returns an error if a group cannot go from one configuration to another. Both have their defaults.
+// upgraded says that all nodes know feature.LeaseChanges.
+func CheckLeaseChange(name string, now, next group.Config, upgraded bool) error {
+	if !upgraded && LeaseOf(now) != LeaseOf(next) {
+		return fmt.Errorf("group %q: its lease, and the timeouts of a group with a lease, cannot be changed while the fleet has nodes of release 5: "+
+			"finish the upgrade first: %w", name, group.ErrInvalidArgument)
+	}
+	return nil
 }

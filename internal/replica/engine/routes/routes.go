@@ -85,3 +85,14 @@ func Others(c *consensus.Configuration, here ident.NodeID) (nodes []ident.NodeID
 	}
 	return nodes
 }
+
+// KeepsLeadership reports whether a message keeps followers from electing another leader. A leader whose disk hangs must not
+// send it.
+func KeepsLeadership(k consensus.MessageKind) bool {
+	return k == consensus.MsgAppend || k == consensus.MsgHeartbeat || k == consensus.MsgSleep
+}
+
+// FromLeader reports whether an encoded message keeps a leadership.
+func FromLeader(b []byte) bool {
+	return len(b) > MessageHeader && KeepsLeadership(consensus.MessageKind(b[MessageHeader]))
+}

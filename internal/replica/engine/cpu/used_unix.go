@@ -1,14 +1,14 @@
 //go:build unix
 
-package engine
+package cpu
 
 import (
 	"syscall"
 	"time"
 )
 
-// processCPU returns the CPU time that this process has used.
-func processCPU() time.Duration {
+// Used returns the CPU time that this process has used.
+func Used() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for wrong arguments
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())

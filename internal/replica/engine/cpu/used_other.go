@@ -1,0 +1,8 @@
+//go:build !unix
+
+package cpu
+
+import "time"
+
+// Used returns 0: the CPU time of the process is not known here.
+func Used() time.Duration { return 0 }

@@ -1,0 +1,116 @@
+package resting
+
+import (
+	"time"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/crashloop"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
+	"github.com/raftfleet/raftfleet/internal/storage/wal"
+)
+
+// A Resumer keeps what most groups share with others.
+type Resumer struct {
+	node     *Node
+	declared map[string]group.Type
+	hooks    map[string]*group.Hooks
+	deaths   *crashloop.Folder
+
+	types   map[string]restingType
+	configs map[string]knownConfig
+	latest  int64 // time of any group: the clocks may have been set back
+
+	stays  residency.Unloaded // this and common are used again for each member
+	common residency.Common
+}
+
+// NewResumer returns a Resumer for one start of the node. deaths may be nil.
+func (n *Node) NewResumer(
+	types map[string]group.Type, hooks map[string]*group.Hooks, deaths *crashloop.Folder,
+) *Resumer {
+	return &Resumer{
+		node: n, declared: types, hooks: hooks, deaths: deaths,
+		types: make(map[string]restingType), configs: make(map[string]knownConfig),
+	}
+}
+
+// Latest returns the latest time of any group that Leave has listed.
+func (w *Resumer) Latest() int64 { return w.latest }
+
+type restingType struct {
+	mayRest     bool
+	removeAfter time.Duration
+}
+
+type knownConfig struct {
+	nodes  string
+	others []ident.NodeID
+}
+
+// Leave lists a member that has nothing to do as unloaded, or else returns false. The member knows no leader, so the next call makes the
+// group elect one.
+func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
+	n, s := w.node, &stored.Snapshot
+	if s.Index == 0 {
+		return false
+	}
+	r, err := durable.ReadSummary(stored.Record)
+	if err != nil || r.Group != stored.Key.Group || r.Member != stored.Key.Member {
+		return false // Resume says what is wrong
+	}
+	if _, aside := w.deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {
+		return false
+	}
+	typ, known := w.types[r.Type]
+	if !known {
+		if t := w.declared[r.Type]; t != nil && w.hooks[r.Type] == nil {
+			typ = restingType{true, program.RemoveAfter(t.NewMachine())}
+		}
+		w.types[r.Type] = typ
+	}
+	mark := durable.NewerMark(durable.IdleMark{Index: r.Idle, Due: r.Due}, s)
+	if !typ.mayRest || typ.removeAfter != 0 && mark.Due.Time == 0 { // the build that wrote the mark had no RemoveAfter
+		return false
+	}
+	logged, ok := wal.Recovered{}, hasLog
+	if ok {
+		logged, ok = n.Disk.Log.Load(durable.LogKey(stored.Key))
+	}
+	if !ok {
+		logged.State.Term, logged.Last = s.VoteTerm, s.Index
+	}
+	tail, short := residency.TailOf(mark.Index, logged.Last)
+	idleToTheEnd := logged.Last == mark.Index || short && logged.State.Idle
+	if !idleToTheEnd || mark.Index < s.Index || logged.Base > s.Index { // as after a rollback of node.db
+		return false
+	}
+	if logged.Last > s.Index && logged.State.Commit < logged.Last {
+		return false // reload would apply them. Release 2 also recorded members as idle whose last entries were not committed
+	}
+	config, known := w.configs[string(s.Config)]
+	if !known {
+		decoded, err := consensus.DecodeConfiguration(s.Config)
+		if err != nil {
+			return false
+		}
+		config = knownConfig{residency.NodesOf(&decoded), routes.Others(&decoded, n.ID)}
+		w.configs[string(s.Config)] = config
+	}
+	n.Peers.Count(config.others, nil, n.Disk.Exec.Monotonic)
+	w.latest = max(w.latest, mark.Due.Time)
+	numbers := residency.Numbers{
+		Index: logged.Last, ConfigIndex: s.ConfigIndex, Size: s.Size, Due: applier.DueAfterStart(mark.Due, typ.removeAfter), Timers: residency.CountTimers(int64(mark.Due.Timers)),
+		Tail: tail,
+	}
+	w.common = residency.Common{Type: r.Type, Member: r.Member, Term: logged.State.Term, Unlogged: !ok}
+	w.stays = residency.Unloaded{Numbers: numbers, Name: r.Name, Nodes: config.nodes, Common: &w.common}
+	n.Add(r.Group, &w.stays)
+	return true
+}
