@@ -239,7 +239,7 @@ func TestTheLockOfATransactionCannotBeReleasedAsAHold(t *testing.T) {
 		f.Pay("b", 1)
 		var healed atomic.Bool
 		n.LoseErrands(func(r protocol.Request) bool {
-			commits := r.Kind == protocol.RequestResolve && r.Number != 0
+			commits := r.Kind == protocol.RequestResolve && r.Resolve().LockToken != 0
 			return !healed.Load() && (commits || r.Kind == protocol.RequestInquire)
 		})
 		noErrors(f.T, group.Transact(f.Ctx, n, f.Add.On("a", 1), f.Add.On("b", 1)))

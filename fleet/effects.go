@@ -57,7 +57,8 @@ func (n *Node) SkipItem(ctx context.Context, which view.ConsumerItem) error {
 	if err != nil || which.Group == "" || which.Consumer == "" || position.Number == 0 {
 		return fmt.Errorf("fleet: skip an item: name a group, a consumer, and the position or number of the item: %w", group.ErrInvalidArgument)
 	}
-	result := n.poster.Post(ctx, coordinator.Address{Name: which.Group}, protocol.SkipItemRequest(which.Consumer, position))[0]
+	skip := protocol.SkipItem{Consumer: which.Consumer, Item: position}
+	result := n.poster.Post(ctx, coordinator.Address{Name: which.Group}, skip.Request())[0]
 	switch batches := result.Value.Number; {
 	case result.Err != nil:
 		err = result.Err

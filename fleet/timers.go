@@ -19,7 +19,7 @@ func (n *Node) CancelTimers(ctx context.Context, f view.TimerFilter) (canceled i
 		return 0, fmt.Errorf("fleet: cancel timers: name their group and their operation, and either a key or those that wait: %w", group.ErrInvalidArgument)
 	}
 	for {
-		request := protocol.Request{Kind: protocol.RequestCancelTimers, Name: f.Operation, Brief: f.Waiting, Body: []byte(f.Key)}
+		request := protocol.CancelTimers{Operation: f.Operation, Waiting: f.Waiting, Key: []byte(f.Key)}.Request()
 		result := n.poster.Post(ctx, coordinator.Address{Name: f.Group}, request)[0]
 		if result.Err != nil {
 			return canceled, fmt.Errorf("fleet: cancel timers: %w", result.Err)

@@ -28,12 +28,12 @@ func onFirstPrepare(n *fleet.Node, f func(post func())) <-chan struct{} {
 	resolved := make(chan struct{})
 	resolve := sync.OnceFunc(func() { close(resolved) })
 	n.WrapErrands(func(r protocol.Request, post func()) {
-		if r.PreparesDirect() && first.CompareAndSwap(nil, &r.ID) {
+		if r.PreparesDirect() && first.CompareAndSwap(nil, new(r.DirectPrepare().Transaction)) {
 			f(post)
 			return
 		}
 		post()
-		if id := first.Load(); id != nil && *id == r.ID && r.Kind == protocol.RequestResolve {
+		if id := first.Load(); id != nil && *id == r.Head().Transaction() && r.Kind == protocol.RequestResolve {
 			resolve()
 		}
 	})
@@ -92,7 +92,7 @@ func TestHazard300_ACoordinatorThatHangsAbortsAndFreesItsParticipant(t *testing.
 	defer leave()
 	var losesAbort atomic.Bool // the coordinator answers no inquiry, so it must repeat the abort
 	n.LoseErrands(func(r protocol.Request) bool {
-		return r.Kind == protocol.RequestResolve && r.Number == 0 && losesAbort.Swap(false)
+		return r.Kind == protocol.RequestResolve && r.Resolve().LockToken == 0 && losesAbort.Swap(false)
 	})
 	awaitDirect(t, n, j, "a", "b")
 	losesAbort.Store(true)
@@ -247,7 +247,7 @@ func TestHazard302_ARepeatedTransactionCommitsOneLock(t *testing.T) {
 func (d distantJars) directRequest(steps ...group.Step) protocol.Request {
 	recorder := &stepsRecorder{Caller: d.nodes[0]}
 	noErrors(d.t, group.Transact(patiently(d.t), recorder, steps...))
-	return protocol.Request{Kind: protocol.RequestDirect, Reply: jarName(0), Body: recorder.steps}
+	return protocol.DirectBegin{First: jarName(0), Steps: recorder.steps}.Request()
 }
 
 type stepsRecorder struct {

@@ -320,7 +320,8 @@ func (p *poster) Post(ctx context.Context, to coordinator.Address, requests ...p
 				results[i].Value, err = f.request(ctx, to.Name, &requests[i], o)
 			}
 		}
-		if err == nil && (requests[i].Kind == protocol.RequestBegin || protocol.Attempt(requests[i].Number) == protocol.Hold && requests[i].Locks()) { // no call here can wait, so a hold ends at once
+		// No call here can wait, so a hold ends at once.
+		if err == nil && (requests[i].Kind == protocol.RequestBegin || requests[i].TakesHold()) {
 			err = f.runErrands(coordinator.TransactionErrands)
 		}
 		results[i].Err = err

@@ -54,7 +54,7 @@ func (g *Group) revive(name string) {
 	if g.ended() {
 		g.beginAnew(name)
 	} else if g.live.Ledger.Dormant() {
-		g.propose(g.requestItem(&protocol.Request{Kind: protocol.RequestWake, Number: g.live.Ledger.Life() + 1}))
+		g.propose(g.requestItem(new(protocol.Wake{Life: g.live.Ledger.Life() + 1}.Request())))
 	}
 	g.vacant, g.used = false, g.now
 }

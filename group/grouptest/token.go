@@ -52,7 +52,7 @@ type tokenPoster struct {
 
 func (p tokenPoster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	if requests[0].Kind == protocol.RequestBegin {
-		requests[0].Name = p.token
+		requests[0].SetToken(p.token)
 	}
 	return p.poster.Post(ctx, to, requests...)
 }

@@ -86,7 +86,7 @@ func TestHazard63_ABackupShowsTheCommittedPrefixOfASeries(t *testing.T) {
 		} else {
 			_ = group.Transact(t.Context(), &recorder, add.On("a", amount), add.On("b", -amount))
 		}
-		d, _ := transaction.NewDirect(&protocol.Request{Body: recorder.steps}, protocol.DirectID(uint64(i)), "b")
+		d, _ := transaction.NewDirect(&protocol.DirectBegin{Steps: recorder.steps}, protocol.DirectID(uint64(i)), "b")
 		series, prepares = append(series, d), append(prepares, d.Prepare("a", true, false))
 	}
 	for i, vote := range replicas["a"].serve(t, prepares...) {

@@ -166,7 +166,7 @@ func (u *Undoer) finish(ctx context.Context, r *catalog.Rewind, g *catalog.Group
 			return a, err
 		}
 		if _, err = u.Router.Propose(ctx, &catalog.SetLife{Group: g.ID, Life: a.Number + 1}); err == nil {
-			_, err = u.ask(ctx, g, protocol.Request{Kind: protocol.RequestWake, Number: a.Number + 1})
+			_, err = u.ask(ctx, g, protocol.Wake{Life: a.Number + 1}.Request())
 		}
 		if err != nil {
 			return a, err

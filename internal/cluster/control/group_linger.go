@@ -201,7 +201,7 @@ func (ctl *Deps) ConfirmAlive(ctx context.Context, name string, g ident.GroupID)
 
 // wake lets a group that lingers begin the life that the catalog has given it.
 func (ctl *Groups) wake(ctx context.Context, g *catalog.Group, life uint64) error {
-	r := protocol.Request{Kind: protocol.RequestWake, Number: life}
+	r := protocol.Wake{Life: life}.Request()
 	_, err := ctl.Router.Command(ctx, ctl.Exec.Now(), g.Name, r.Encode(), func(calloption.Options) calloption.Options {
 		return calloption.Options{Request: true, Group: g.ID}
 	})

@@ -161,7 +161,8 @@ func (s *Service) inquire(ctx context.Context, typeName, object string, q global
 
 // request asks an object with an entry of its log. g is 0 if any group of the name will do.
 func (s *Service) request(ctx context.Context, object string, g ident.GroupID, q globalindex.Inquiry) ([]byte, error) {
-	a, err := s.Router.Request(ctx, object, g, protocol.Request{Kind: protocol.RequestIndex, Brief: q.Probe != nil, Body: globalindex.InquiryFormat.Append(nil, q)})
+	ask := protocol.AskIndex{IsProbe: q.Probe != nil, Inquiry: globalindex.InquiryFormat.Append(nil, q)}
+	a, err := s.Router.Request(ctx, object, g, ask.Request())
 	return a.Body, err
 }
 

@@ -87,13 +87,11 @@ func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...p
 			left := deadline.Sub(p.Exec.Now())
 			if r.Kind == protocol.RequestPrepare {
 				left -= min(answerTime, left/3)
-			} else if r.Kind == protocol.RequestDirect {
-				r.Number = uint64(max(left, 0))
 			}
-			r.Stamp = uint64(p.Clock.Now().Add(left).UnixNano())
+			r.SetTimeout(p.Clock.Now(), left)
 		}
 		if r.Begins() {
-			r.Name = httpapi.TokenOf(ctx)
+			r.SetToken(httpapi.TokenOf(ctx))
 		}
 		p.Clock.RaiseCut(r.Cut)
 		p.Control.Cuts.Stamp(&r)

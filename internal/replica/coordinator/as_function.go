@@ -45,8 +45,8 @@ var (
 func runAsFunction(ctx context.Context, p TrialPoster, listed submission) (typedef.Outcome, error) {
 	s, first := &standIn{poster: p, listed: listed}, listed.names[0]
 	f := txfunc.Function{Fleet: s, Body: func(a *txfunc.Attempt) ([]byte, error) { return s.call(ctx, a) }}
-	if listed.begin.ID != (protocol.ID{}) {
-		hash := protocol.HashOf(listed.begin.Body)
+	if listed.begin.Key.ID != (protocol.ID{}) {
+		hash := protocol.HashOf(listed.begin.Steps)
 		f.Key = &txfunc.Key{Object: txfunc.Object{Name: first, Type: typeOf(listed.steps, first)}, Listed: string(hash[:])}
 	}
 	_, _, err := f.Run(ctx)
@@ -132,9 +132,9 @@ func (s *standIn) Transact(ctx context.Context, steps typedef.Steps) ([][]byte, 
 		}
 		return o.Results, err
 	}
-	keyed := s.listed.begin.ID != protocol.ID{}
+	keyed := s.listed.begin.Key.ID != protocol.ID{}
 	t := submission{poster: s.poster, begin: s.listed.begin, steps: steps, names: steps.Groups(), ordered: true}
-	t.begin.Body = typedef.StepsFormat.Append(nil, steps)
+	t.begin.Steps = typedef.StepsFormat.Append(nil, steps)
 	s.askedKey = true
 	o, _, err := t.run(ctx)
 	switch {

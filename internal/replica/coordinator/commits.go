@@ -50,7 +50,8 @@ func (c *Courier) OpenCommits(g ident.GroupID, s *rsm.State) (open []OpenCommit)
 // with an old state may call it.
 func (o OpenCommit) Finish(ctx context.Context, p Poster) error {
 	if !o.MustHear() {
-		a, err := post(ctx, p, Address{Name: o.coordinator}, protocol.Request{Kind: protocol.RequestInquire, ID: o.id, Name: o.Name})
+		inquiry := protocol.Inquire{Transaction: o.id, Participant: o.Name}
+		a, err := post(ctx, p, Address{Name: o.coordinator}, inquiry.Request())
 		o.Token, o.Outcome = a.Number, a.Body
 		if err != nil || a.Status == protocol.StatusPending || !o.MustHear() {
 			return unlessGone(err)

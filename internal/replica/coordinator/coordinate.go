@@ -56,7 +56,8 @@ type coordination struct {
 // prepareAll asks the participants until all are locked, or the first one that is not has failed. It returns false if the transaction is decided already.
 func (c *coordination) prepareAll(ctx context.Context) (undecided bool, err error) {
 	if c.lock.Attempt == protocol.Parallel { // an earlier release has begun it
-		a, err := post(ctx, c.poster, Address{Name: c.name}, protocol.Request{Kind: protocol.RequestFallBack, ID: c.lock.ID, Name: c.parts[0].name})
+		fallBack := protocol.FallBack{Transaction: c.lock.ID, Conflict: c.parts[0].name}
+		a, err := post(ctx, c.poster, Address{Name: c.name}, fallBack.Request())
 		if err != nil || a.Status != protocol.StatusPending {
 			return false, err
 		}
@@ -97,7 +98,8 @@ func (c *coordination) releaseLater(ctx context.Context) {
 }
 
 func release(ctx context.Context, p Poster, id protocol.ID, participant string) error {
-	_, err := post(ctx, p, Address{Name: participant}, protocol.Request{Kind: protocol.RequestRelease, ID: id, Number: uint64(protocol.Parallel)})
+	r := protocol.Release{Transaction: id, Attempt: protocol.Parallel}
+	_, err := post(ctx, p, Address{Name: participant}, r.Request())
 	return err
 }
 
@@ -116,10 +118,10 @@ func (c *coordination) prepare(ctx context.Context, p *part, waits bool) error {
 	if p.steps[0].Role == typedef.Absent {
 		return c.confirmFacts(ctx, p)
 	}
-	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: true}, protocol.Request{
-		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Brief: !waits, Reply: string(p.steps[0].Hold),
-		Body: typedef.StepsFormat.Append(nil, p.steps),
-	})
+	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: true}, protocol.Prepare{
+		Transaction: c.lock.ID, Coordinator: c.name, NoWait: !waits, Replaces: protocol.HoldRef(p.steps[0].Hold),
+		Steps: typedef.StepsFormat.Append(nil, p.steps),
+	}.Request())
 	if err != nil {
 		return err
 	}

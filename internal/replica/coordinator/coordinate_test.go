@@ -35,7 +35,7 @@ func stop() bool { return false }
 func (s *script) Post(ctx context.Context, to Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	r := requests[0]
 	verb := map[protocol.RequestKind]string{protocol.RequestPrepare: "await", protocol.RequestFallBack: "fallback", protocol.RequestRelease: "release", protocol.RequestDecide: "decide"}[r.Kind]
-	if r.Brief {
+	if r.Head().NoWait() {
 		verb = "try"
 	}
 	name := verb + " " + to.Name
@@ -117,7 +117,7 @@ func (w *world) wantHeld(l transaction.Lock, names string) {
 func (w *world) wantOutcome(l transaction.Lock, failedStep int) {
 	w.t.Helper()
 	w.check("at the end")
-	a, err := post(w.t.Context(), w, Address{Name: "a"}, protocol.Request{Kind: protocol.RequestCollect, ID: l.ID})
+	a, err := post(w.t.Context(), w, Address{Name: "a"}, protocol.Collect{Transaction: l.ID}.Request())
 	w.must(err)
 	if o, err := typedef.OutcomeFormat.Decode(a.Body); err != nil || o.Failed != (failedStep >= 0) || o.Failed && o.Step != failedStep {
 		w.t.Fatalf("outcome %+v, %v; want failed step %d", o, err, failedStep)
@@ -155,14 +155,14 @@ func (w *world) beginParallel(locked ...string) *parallel {
 func (p *parallel) prepare(name string, attempt protocol.Attempt) protocol.Request {
 	steps, _ := typedef.StepsFormat.Decode(p.Steps)
 	own, _ := steps.Of(name)
-	return protocol.Request{
-		Kind: protocol.RequestPrepare, ID: p.ID, Name: "a", Number: uint64(attempt), Brief: attempt == protocol.Parallel,
-		Body: typedef.StepsFormat.Append(nil, own),
-	}
+	return protocol.Prepare{
+		Transaction: p.ID, Coordinator: "a", Attempt: attempt, NoWait: attempt == protocol.Parallel,
+		Steps: typedef.StepsFormat.Append(nil, own),
+	}.Request()
 }
 
 func (p *parallel) fallBack(conflict string) {
-	p.send("a", protocol.Request{Kind: protocol.RequestFallBack, ID: p.ID, Name: conflict})
+	p.send("a", protocol.FallBack{Transaction: p.ID, Conflict: conflict}.Request())
 }
 
 func (w *world) send(name string, r protocol.Request) protocol.Answer {

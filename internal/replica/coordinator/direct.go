@@ -17,7 +17,7 @@ type Parked struct {
 	Group   ident.GroupID
 	Self    Address
 	ID      protocol.ID
-	Request protocol.Request // a RequestDirect
+	Request protocol.DirectBegin
 	Parent  tracing.Context
 	// Reserve asks that no other transaction locks the coordinator until Unreserve or Resume. granted is called when none has the lock, and must
 	// not block.
@@ -56,7 +56,7 @@ func (r parkedReserver) reserve(ctx context.Context, within time.Duration) error
 // runDirect prepares the participants, has the coordinator decide, and releases the participants. The agents of the groups repeat what fails.
 // It returns false if the coordinator may have a decision that a participant lacks.
 func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked, queued chan<- struct{}) (resolved bool) {
-	p := &poll{request: &t.Request, poster: c.Poster, each: c.Exec.Each, reserver: parkedReserver{t, c}, now: c.Now}
+	p := &poll{poster: c.Poster, each: c.Exec.Each, reserver: parkedReserver{t, c}, now: c.Now}
 	votes, refused := c.collectVotes(ctx, t, p)
 	if refused == nil {
 		a.awaitQueued(ctx, p.ballots[0].predecessor, p.wait())
@@ -104,7 +104,7 @@ type ending struct {
 func (c *Courier) resumeDirect(a *agent, t *Parked, p *poll, votes []transaction.Vote, refused *refusal) <-chan ending {
 	var next protocol.Request
 	if refused != nil {
-		next = protocol.Decline(refused.status, refused.by)
+		next = protocol.Decline{Status: refused.status, Cause: refused.by}.Request()
 	} else {
 		next = p.Voted(votes, a.takeResolved())
 		c.Stamp(&next)

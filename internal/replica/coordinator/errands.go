@@ -101,7 +101,7 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 	a.lookAtLife(s)
 	var chores []protocol.Request
 	for i := 0; settles && i < len(known); i++ {
-		chores = append(chores, protocol.Request{Kind: protocol.ChoreForget, ID: known[i]})
+		chores = append(chores, protocol.Forget{Transaction: known[i]}.Request())
 	}
 	var retries []retry
 	for pair := range messages.Pairs(&s.Ledger) {
@@ -303,7 +303,7 @@ func (a *agent) settleIn(d time.Duration) {
 // settle has the group do its chores. Those that are left are found again by a later look.
 func (a *agent) settle(chores []protocol.Request) {
 	for _, stream := range a.closedStreams {
-		chores = append(chores, protocol.Request{Kind: protocol.ChoreClosed, ID: stream})
+		chores = append(chores, protocol.StreamClosed{Stream: stream}.Request())
 	}
 	if a.closedStreams, a.settleAt = nil, 0; len(chores) == 0 {
 		return

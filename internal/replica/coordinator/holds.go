@@ -47,7 +47,7 @@ func tellHolds(ctx context.Context, p Poster, steps typedef.Steps, role typedef.
 		switch id, isHold := protocol.ReadHold(steps[i].Hold); {
 		case !isHold: // any other lock belongs to its coordinator
 		case role == typedef.Release:
-			p.Post(ctx, to, protocol.Request{Kind: protocol.RequestResolve, ID: id})
+			p.Post(ctx, to, protocol.Resolve{Transaction: id}.Request())
 		default:
 			results[i] = []byte{byte(renewHold(ctx, p, to, id))}
 		}
@@ -57,9 +57,9 @@ func tellHolds(ctx context.Context, p Poster, steps typedef.Steps, role typedef.
 }
 
 func renewHold(ctx context.Context, p Poster, to Address, id protocol.ID) typedef.Renewal {
-	a, err := post(ctx, p, to, protocol.Request{
-		Kind: protocol.RequestPrepare, ID: id, Number: uint64(protocol.Hold), Brief: true, Reply: string(id[:]),
-	})
+	a, err := post(ctx, p, to, protocol.Prepare{
+		Transaction: id, Attempt: protocol.Hold, NoWait: true, Replaces: protocol.HoldRef(id[:]),
+	}.Request())
 	switch {
 	case err != nil, a.Status == protocol.StatusBusy, len(a.Body) > 0:
 		// The last is a leader of release 6, which has extended nothing.
@@ -81,10 +81,9 @@ func manageHolds(ctx context.Context, p Poster, steps typedef.Steps) (typedef.Ou
 	if !ok {
 		return outcome, fmt.Errorf("%w: this is not a hold of group.Atomically", group.ErrInvalidArgument)
 	}
-	result := p.Post(ctx, Address{Name: step.Group, Type: step.Type, Create: step.Role.CreatesObject()}, protocol.Request{
-		Kind: protocol.RequestPrepare, ID: id, Number: uint64(protocol.Hold), Brief: !step.Role.Waits(),
-		Reply: string(step.Hold),
-	})[0]
+	result := p.Post(ctx, Address{Name: step.Group, Type: step.Type, Create: step.Role.CreatesObject()}, protocol.Prepare{
+		Transaction: id, Attempt: protocol.Hold, NoWait: !step.Role.Waits(), Replaces: protocol.HoldRef(step.Hold),
+	}.Request())[0]
 	if result.Err == nil && result.Value.Status == protocol.StatusBusy {
 		return typedef.Outcome{Failed: true, Failure: []byte(typedef.Conflict)}, nil
 	}

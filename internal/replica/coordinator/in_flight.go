@@ -96,7 +96,9 @@ func (f *InFlight) end(names []string) {
 
 // transactDirectly sends a RequestBegin as a RequestDirect. It returns the result and the group that it is about, or "" if certainly nothing was
 // done and the caller must send the RequestBegin.
-func transactDirectly(ctx context.Context, p Poster, r protocol.Request, steps typedef.Steps, names []string) (string, group.Result[protocol.Answer]) {
+func transactDirectly(
+	ctx context.Context, p Poster, begin *protocol.Begin, steps typedef.Steps, names []string,
+) (string, group.Result[protocol.Answer]) {
 	var inFlight *InFlight
 	if direct, ok := p.(DirectPoster); ok && len(names) > 1 && !steps.NeedsOrder() {
 		inFlight = direct.InFlight()
@@ -106,12 +108,12 @@ func transactDirectly(ctx context.Context, p Poster, r protocol.Request, steps t
 	}
 	coordinator := inFlight.begin(names)
 	defer inFlight.end(names)
-	r.Kind, r.Reply = protocol.RequestDirect, names[0]
+	r := protocol.DirectBegin{Key: begin.Key, First: names[0], Steps: begin.Steps}
 	to := Address{Name: coordinator, Type: typeOf(steps, coordinator)}
-	result := p.Post(ctx, to, r)[0]
+	result := p.Post(ctx, to, r.Request())[0]
 	if result.Err == nil && result.Value.Status == protocol.StatusBusy { // it has run after one that was aborted
-		r.Type = protocol.Alone
-		result = p.Post(ctx, to, r)[0]
+		r.Alone = true
+		result = p.Post(ctx, to, r.Request())[0]
 	}
 	switch err := result.Err; {
 	case err == nil && result.Value.Status == protocol.StatusAborted:

@@ -24,7 +24,8 @@ func (a *agent) lookAtLife(s *rsm.State) {
 		if err := a.courier.ReportLife(ctx, a.id, life); err != nil {
 			return err
 		}
-		return Settle(ctx, a.courier.Poster, a.self.Name, []protocol.Request{{Kind: protocol.ChoreReported, Stamp: uint64(a.id), Number: life}})
+		chore := protocol.LifeReported{Group: a.id, Life: life}
+		return Settle(ctx, a.courier.Poster, a.self.Name, []protocol.Request{chore.Request()})
 	}, func(err error) {
 		e.done, e.failedAt = err == nil, 0 // no other group waits for it, so it is no Trouble
 	})

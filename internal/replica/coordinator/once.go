@@ -31,7 +31,7 @@ func TransactionErrands(s *rsm.State) (all []Errand) {
 					return err
 				}
 			}
-			return Settle(ctx, p, name, []protocol.Request{{Kind: protocol.ChoreForget, ID: id}})
+			return Settle(ctx, p, name, []protocol.Request{protocol.Forget{Transaction: id}.Request()})
 		})
 	}
 	return all
@@ -58,7 +58,7 @@ func MessageErrands(s *rsm.State) (all []Errand) {
 			if err := Close(ctx, p, stream.To, []messages.Closing{stream}); err != nil {
 				return err
 			}
-			return Settle(ctx, p, self.Name, []protocol.Request{{Kind: protocol.ChoreClosed, ID: stream.ID}})
+			return Settle(ctx, p, self.Name, []protocol.Request{protocol.StreamClosed{Stream: stream.ID}.Request()})
 		})
 	}
 	return all

@@ -23,9 +23,9 @@ const roundTimeout = 500 * time.Millisecond
 
 // StepTime returns how long a group of a direct transaction may take for its steps. As in an ordered transaction, the group whose name sorts first has
 // the caller's time. If the caller gives up, its retry finds the outcome by the key.
-func StepTime(r *protocol.Request, name string) time.Duration {
-	if name == r.Reply {
-		return max(time.Duration(r.Number), Timeout)
+func StepTime(r *protocol.DirectBegin, name string) time.Duration {
+	if name == r.First {
+		return max(r.Patience, Timeout)
 	}
 	return PrepareTimeout
 }
@@ -49,7 +49,6 @@ type ballot struct {
 // A poll collects the votes of a direct transaction.
 type poll struct {
 	transaction.Direct
-	request  *protocol.Request
 	poster   Poster
 	each     Each
 	reserver reserver
@@ -96,7 +95,7 @@ func (p *poll) run(ctx context.Context) (votes []transaction.Vote, _ *refusal) {
 
 // wait returns how long one group may keep the transaction waiting. A caller with little time then still has some left to fall back.
 func (p *poll) wait() time.Duration {
-	return min(directWait, cmp.Or(time.Duration(p.request.Number), Timeout)/3)
+	return min(directWait, cmp.Or(p.Begin.Patience, Timeout)/3)
 }
 
 // reserveFor gets the reservation if the lock of a group needs it, and reports whether the transaction may go on.
@@ -140,11 +139,11 @@ func (p *poll) round(ctx context.Context, some []ballot, f func(context.Context,
 
 // await prepares a participant, and waits for its lock. A group is created only after all earlier names have succeeded, see coordination.prepare.
 func (p *poll) await(ctx context.Context, b *ballot, holdsOthers bool) *refusal {
-	callerHasLeft := holdsOthers && p.request.Stamp != 0 && uint64(p.now().UnixNano()) > p.request.Stamp
+	callerHasLeft := holdsOthers && p.Begin.Expires != 0 && uint64(p.now().UnixNano()) > uint64(p.Begin.Expires)
 	if callerHasLeft || !p.reserveFor(ctx, b.Name) {
 		return &refusal{protocol.StatusDeclined, p.Coordinator}
 	}
-	ctx, cancel := p.poster.WithTimeout(ctx, StepTime(p.request, b.Name))
+	ctx, cancel := p.poster.WithTimeout(ctx, StepTime(&p.Begin, b.Name))
 	defer cancel()
 	err := p.ask(ctx, b, Address{Name: b.Name, Create: b.Name < p.Coordinator}, p.Prepare(b.Name, true, holdsOthers || p.reserved))
 	switch {
@@ -158,7 +157,8 @@ func (p *poll) await(ctx context.Context, b *ballot, holdsOthers bool) *refusal 
 
 // ask sends a prepare, and notes the vote if there is one.
 func (p *poll) ask(ctx context.Context, b *ballot, to Address, prepare protocol.Request) error {
-	to.Type, prepare.Stamp = typeOf(p.Steps, b.Name), uint64(p.now().Add(p.wait()).UnixNano())
+	to.Type = typeOf(p.Steps, b.Name)
+	prepare.SetTimeout(p.now(), p.wait())
 	result := p.poster.Post(ctx, to, prepare)[0]
 	if result.Err != nil || result.Value.Status != protocol.StatusDone {
 		b.mayBeLocked = b.mayBeLocked || group.OutcomeOf(result.Err) == group.Unknown

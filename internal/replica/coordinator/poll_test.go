@@ -34,14 +34,14 @@ func (w *world) direct(coordinator string, amounts ...int) *polling {
 	for i, n := range amounts {
 		steps = append(steps, objectBank.add.On(objects[i], n))
 	}
-	r := &protocol.Request{Kind: protocol.RequestDirect, Reply: "a"}
+	r := &protocol.DirectBegin{First: "a"}
 	_ = group.Transact(w.t.Context(), caller{command: func(_ context.Context, _ string, body []byte, _ ...group.CallOption) ([]byte, error) {
-		r.Body = body
+		r.Steps = body
 		return nil, errLost
 	}}, steps...)
 	s := &script{world: w, before: hooks{}, sent: map[string]protocol.Request{}}
 	d, _ := transaction.NewDirect(r, protocol.DirectID(w.rand.Uint64()), coordinator)
-	return &polling{s, poll{Direct: d, request: r, poster: s, each: inTurn, reserver: s, now: func() time.Time { return w.now }}}
+	return &polling{s, poll{Direct: d, poster: s, each: inTurn, reserver: s, now: func() time.Time { return w.now }}}
 }
 
 // holding returns a hook that checks which groups are locked, and then calls another one.
@@ -197,7 +197,7 @@ func TestPollsThatGiveUpFreeAllGroups(t *testing.T) {
 	p.wantDeclined("a")
 
 	p = w.direct("c", -2, 1, 1)
-	p.poll.request.Stamp = 1 // the caller has left
+	p.poll.Begin.Expires = 1 // the caller has left
 	w.occupy("b")
 	p.wantDeclined("c")
 	p.want("try a, try b")

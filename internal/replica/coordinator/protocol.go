@@ -79,14 +79,16 @@ func Deliver(ctx context.Context, p Poster, from Address, pair messages.Pair, me
 		if m.Type != first.Type || m.IsReply != first.IsReply {
 			break
 		}
-		r := protocol.Request{Kind: protocol.RequestDeliver, ID: pair.ID, Stamp: pair.Stamp, Number: m.Number, Brief: m.IsReply, Name: from.Name, Body: m.Command}
+		r := protocol.Deliver{
+			Stream: pair.ID, Stamp: pair.Stamp, Number: m.Number, IsReply: m.IsReply, Sender: from.Name, Command: m.Command,
+		}
 		if i > 0 {
 			r.Previous = messages[i-1].Number
 		}
 		if m.Reply != "" {
-			r.Type, r.Reply = from.Type, m.Reply
+			r.SenderType, r.ReplyTo = from.Type, m.Reply
 		}
-		requests = append(requests, r)
+		requests = append(requests, r.Request())
 	}
 	ctx, cancel := p.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -109,10 +111,10 @@ func Deliver(ctx context.Context, p Poster, from Address, pair messages.Pair, me
 // Chores returns what the sender must do after a delivery.
 func (d Delivery) Chores(pair messages.Pair) (chores []protocol.Request) {
 	if d.Horizon >= pair.Stamp {
-		chores = append(chores, protocol.Request{Kind: protocol.ChoreRestamp, ID: pair.ID, Name: pair.To, Stamp: d.Horizon})
+		chores = append(chores, protocol.Restamp{Stream: pair.ID, Receiver: pair.To, Horizon: d.Horizon}.Request())
 	}
 	if d.Number != 0 {
-		chores = append(chores, protocol.Request{Kind: protocol.ChoreAcknowledge, ID: pair.ID, Name: pair.To, Number: d.Number})
+		chores = append(chores, protocol.Acknowledge{Stream: pair.ID, Receiver: pair.To, Delivered: d.Number}.Request())
 	}
 	return chores
 }
@@ -121,7 +123,7 @@ func (d Delivery) Chores(pair messages.Pair) (chores []protocol.Request) {
 func Close(ctx context.Context, p Poster, to string, streams []messages.Closing) error {
 	chores := make([]protocol.Request, len(streams))
 	for i, s := range streams {
-		chores[i] = protocol.Request{Kind: protocol.ChoreClose, ID: s.ID, Stamp: s.Stamp}
+		chores[i] = protocol.CloseStream{Stream: s.ID, Stamp: s.Stamp}.Request()
 	}
 	return unlessGone(Settle(ctx, p, to, chores))
 }
@@ -134,7 +136,7 @@ func Settle(ctx context.Context, p Poster, name string, chores []protocol.Reques
 
 // Cancel removes one message to a receiver, or all for number 0. It returns how many there were.
 func Cancel(ctx context.Context, p Poster, from, to string, number uint64) (int, error) {
-	result := p.Post(ctx, Address{Name: from}, protocol.Request{Kind: protocol.RequestCancel, Name: to, Number: number})[0]
+	result := p.Post(ctx, Address{Name: from}, protocol.CancelMessages{Receiver: to, Number: number}.Request())[0]
 	return int(result.Value.Number), result.Err
 }
 
@@ -193,10 +195,11 @@ var ErrUndecided = errors.New("the coordinator waits for another group")
 // Inquire asks for the decision about a participant's lock, and releases that. If the coordinator was removed, the transaction is aborted.
 func Inquire(ctx context.Context, p Poster, participant string, l transaction.Lock) error {
 	if l.ID.IsHold() { // its time is over
-		_, err := post(ctx, p, Address{Name: participant}, protocol.Request{Kind: protocol.RequestResolve, ID: l.ID, Brief: true})
+		_, err := post(ctx, p, Address{Name: participant}, protocol.Resolve{Transaction: l.ID, HoldExpired: true}.Request())
 		return unlessGone(err)
 	}
-	a, err := post(ctx, p, Address{Name: l.Coordinator}, protocol.Request{Kind: protocol.RequestInquire, ID: l.ID, Name: participant})
+	inquiry := protocol.Inquire{Transaction: l.ID, Participant: participant}
+	a, err := post(ctx, p, Address{Name: l.Coordinator}, inquiry.Request())
 	if err = unlessGone(err); err != nil {
 		return err
 	}

@@ -58,12 +58,12 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 		}
 		return typedef.OutcomeFormat.Append(nil, outcome), nil
 	}
-	t := submission{poster: p, steps: steps, names: steps.Groups()}
-	if t.begin, err = protocol.Keyed(protocol.RequestBegin, key, body); err != nil {
+	t := submission{poster: p, begin: protocol.Begin{Steps: body}, steps: steps, names: steps.Groups()}
+	if t.begin.Key, err = protocol.TransactionKey(key); err != nil {
 		return nil, callFailed(t.names[0], group.Final, err)
 	}
-	if t.begin.Brief && !slices.ContainsFunc(steps, func(s typedef.Step) bool { return !s.Query }) {
-		t.begin.ID, t.begin.Brief, t.begin.Previous = protocol.ID{}, false, 0 // to read again does no harm
+	if t.begin.Key.Brief && !slices.ContainsFunc(steps, func(s typedef.Step) bool { return !s.Query }) {
+		t.begin.Key = protocol.Key{} // to read again does no harm
 	}
 	outcome, encoded, err := t.run(ctx)
 	if trials, ok := p.(TrialPoster); ok && err == nil && transaction.NeedsFunction(outcome) {
@@ -98,7 +98,7 @@ func failureForCaller(o typedef.Outcome, name string) ([]byte, error) {
 // A submission is a transaction on its caller's node.
 type submission struct {
 	poster  Poster
-	begin   protocol.Request
+	begin   protocol.Begin
 	steps   typedef.Steps
 	names   []string
 	ordered bool // it must not be direct
@@ -141,14 +141,14 @@ func (t *submission) send(ctx context.Context) (o typedef.Outcome, encoded []byt
 	var name string
 	var result group.Result[protocol.Answer]
 	if !t.ordered {
-		name, result = transactDirectly(ctx, p, t.begin, t.steps, t.names)
+		name, result = transactDirectly(ctx, p, &t.begin, t.steps, t.names)
 	}
 	if name == "" {
 		name = t.names[0]
 		own, _ := t.steps.Of(name)
 		begin := t.begin
-		begin.Reply = string(own[0].Hold)
-		result = p.Post(ctx, Address{Name: name, Type: own[0].Type, Create: true}, begin)[0]
+		begin.Replaces = protocol.HoldRef(own[0].Hold)
+		result = p.Post(ctx, Address{Name: name, Type: own[0].Type, Create: true}, begin.Request())[0]
 	}
 	if errors.Is(result.Err, group.ErrSessionExpired) { // also from a brief key that has not kept the results
 		return o, nil, callFailed(name, group.Unknown, result.Err)
@@ -157,7 +157,8 @@ func (t *submission) send(ctx context.Context) (o typedef.Outcome, encoded []byt
 		return o, nil, callFailed(name, group.OutcomeOf(result.Err), result.Err)
 	}
 	if id := result.Value.Body; result.Value.Status == protocol.StatusPending && len(id) == len(protocol.ID{}) {
-		if result = p.Post(ctx, Address{Name: name}, protocol.Request{Kind: protocol.RequestCollect, ID: protocol.ID(id)})[0]; result.Err != nil {
+		result = p.Post(ctx, Address{Name: name}, protocol.Collect{Transaction: protocol.ID(id)}.Request())[0]
+		if result.Err != nil {
 			if call, ok := errors.AsType[*group.CallError](result.Err); ok && (ctx.Err() != nil || errors.Is(call, context.DeadlineExceeded)) {
 				call.Err = fmt.Errorf("%w; %w", call.Err, ErrLeftUndecided)
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -197,7 +198,7 @@ func (w *world) step() {
 	case n < 7:
 		from, to := pick(w, everyone), pick(w, everyone)
 		_, _ = bankOf(from).pay.Call(ctx, caller{command: func(_ context.Context, name string, body []byte, _ ...group.CallOption) ([]byte, error) {
-			r, _ := protocol.Keyed(protocol.RequestCommand, fmt.Sprint(w.rand.Uint64()), body)
+			r, _ := protocol.CommandRequest(body, &calloption.Options{Key: fmt.Sprint(w.rand.Uint64())})
 			w.late = append(w.late, lateRequest{name, r})
 			return w.serve(name, r)
 		}}, from, to)
@@ -379,7 +380,7 @@ func TestAStreamStaysTheSameWhenABuildAlsoSendsToOthers(t *testing.T) {
 		s := w.groups["machine"]
 		s.Type = d
 		s.Begin()
-		_, err := w.serve("machine", protocol.Request{Body: []byte("\x04send\x80")})
+		_, err := w.serve("machine", protocol.Command{Body: []byte("\x04send\x80")}.Request())
 		w.must(err)
 		pairs := slices.Collect(messages.Pairs(&s.Ledger))
 		return pairs[len(pairs)-1], slices.Collect(messages.Messages(&s.Ledger, "z", 0))

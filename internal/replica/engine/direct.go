@@ -58,7 +58,7 @@ func (c *directCoordinator) Confirm() {
 
 // intercepts takes the proposals that do not join the queue because of direct transactions.
 func (q *proposer) intercepts(m *member, p *queue.Proposal) bool {
-	switch p.Request {
+	switch p.Request.Kind {
 	case protocol.RequestDirect:
 		return q.park(m, p)
 	case protocol.RequestVoted, protocol.RequestDecline:
@@ -68,7 +68,7 @@ func (q *proposer) intercepts(m *member, p *queue.Proposal) bool {
 		}
 		p.Direct.Queued(m.loop.now())
 	case protocol.RequestInquire:
-		if _, r, _ := protocol.ReadItem(p.Item.Body); m.loop.parked.IsOpen(&q.Open, r.ID) {
+		if m.loop.parked.IsOpen(&q.Open, p.Request.Transaction()) {
 			p.Done(protocol.StatusResult(protocol.StatusPending), nil)
 			return true
 		}
@@ -112,7 +112,7 @@ func (q *proposer) dropEarlierTerms(m *member) {
 		return
 	}
 	q.Refuse(func(_ int, p *queue.Proposal) error {
-		if p.Request == protocol.RequestVoted && p.Direct.Term() != m.core.Term() {
+		if p.Request.Kind == protocol.RequestVoted && p.Direct.Term() != m.core.Term() {
 			return m.notLeader()
 		}
 		return nil

@@ -84,10 +84,7 @@ func (m *member) admit(p *queue.Proposal) error {
 			return fmt.Errorf("group %q takes no such request: %w", m.spec.Name, group.ErrInvalidArgument)
 		}
 		m.host.Clock.RaiseCut(r.Cut)
-		if p.Request, p.Expires = r.Kind, 0; r.Locks() {
-			p.Expires = int64(r.Stamp)
-		}
-		p.HoldsOthers, p.Hold = r.HoldsOthers(), r.ID.IsHold()
+		p.Describe(&r)
 		if command = nil; r.RunsCommand() || r.Begins() || r.PreparesDirect() {
 			command = r.Body
 		}
@@ -116,7 +113,7 @@ func (m *member) admit(p *queue.Proposal) error {
 		if !a.Ledger().Dormant {
 			return nil
 		}
-		item.Kind, item.Body = protocol.ItemRequest, (&protocol.Request{Body: command}).Encode()
+		item.Kind, item.Body = protocol.ItemRequest, new(protocol.Command{Body: command}.Request()).Encode()
 	}
 	item.Body, p.HasTerms = m.terms().Item(item.Body), true
 	return nil

@@ -151,7 +151,8 @@ func (h *Calls) offer(g ident.GroupID, p *queue.Proposal) {
 		h.loader.afterLoad(g, len(item.Body)+logentry.ItemOverhead, err, func() { h.offer(g, &again) }, func(err error) { done(nil, err) })
 		return
 	}
-	if err = m.admit(p); err == nil && p.Request != protocol.RequestDirect { // a copy of that may wait for the slow step, see park
+	// A copy of a direct transaction may wait for the slow step, see park.
+	if err = m.admit(p); err == nil && p.Request.Kind != protocol.RequestDirect {
 		err = m.applier.Busy()
 	}
 	if k := m.applier.Kind(); err == nil && k != nil && !k.Evaluates() && item.Kind != protocol.ItemRequest {
@@ -248,7 +249,7 @@ func (q *proposer) mustGather(m *member) bool {
 
 // wait lets a proposal wait for the next entry. It refuses it if too many wait, as they may while a command of an object runs.
 func (q *proposer) wait(m *member, p *queue.Proposal) {
-	if q.intercepts(m, p) || p.Hold && m.renewsHold(p) {
+	if q.intercepts(m, p) || m.renewsHold(p) {
 		return
 	}
 	if q.Bytes() > maxQueuedBytes && !m.applier.Ledger().Releases(&p.Item) {
@@ -261,13 +262,17 @@ func (q *proposer) wait(m *member, p *queue.Proposal) {
 // renewsHold answers a proposal if it renews a hold. That needs no entry, because only the leader's courier ends a hold
 // that is overdue.
 func (m *member) renewsHold(p *queue.Proposal) bool {
+	hold := p.Request.Transaction()
+	if !hold.IsHold() {
+		return false
+	}
 	_, r, _ := protocol.ReadItem(p.Item.Body)
 	if !r.RenewsHold() {
 		return false
 	}
 	status := protocol.StatusBusy
-	if renew := m.host.config.OnRenewHold; renew != nil && m.applier.Ledger().Holder == r.ID {
-		status = renew(m.spec.Group, r.ID)
+	if renew := m.host.config.OnRenewHold; renew != nil && m.applier.Ledger().Holder == hold {
+		status = renew(m.spec.Group, hold)
 	}
 	p.Done(protocol.StatusResult(status), nil)
 	return true
@@ -359,7 +364,7 @@ func (m *member) proposeEntry(
 			p.Done = neverUnknown(m.spec.Name, p.Done)
 		}
 		if p.Direct != nil {
-			p.Direct.Proposed(p.Request)
+			p.Direct.Proposed(p.Request.Kind)
 		}
 		b.Waiters[first+i] = inflight.Waiter{Done: p.Done, Received: p.Received, Trace: p.Trace, Evaluated: p.Evaluated}
 	}

@@ -26,7 +26,8 @@ func TestALargeDecisionPassesAFullDisk(t *testing.T) {
 	steps := typedef.Steps{{Group: m.spec.Name, Type: "cell", Body: []byte("\x03add\x80")}, {Group: "~ the last one"}}
 	holder := func() protocol.ID { return m.applier.Ledger().Holder }
 	c.eventually("the object is locked", func() bool {
-		return holder() != protocol.ID{} || send(protocol.Request{Kind: protocol.RequestBegin, Body: typedef.StepsFormat.Append(nil, steps)}) && holder() != protocol.ID{}
+		return holder() != protocol.ID{} ||
+			send(protocol.Begin{Steps: typedef.StepsFormat.Append(nil, steps)}.Request()) && holder() != protocol.ID{}
 	})
 	c.fillDisks(1)
 	decision := transaction.Decision{Outcome: typedef.Outcome{Results: [][]byte{make([]byte, 2*reserve.MaxDrawn)}}}.Request(holder())

@@ -83,7 +83,7 @@ func TestARequestThatEndsALockPassesFullDisks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, attic{})
 	c.add(g1, "attic", quick, 1, 2, 3)
-	resolve := Proposal{Request: true, Body: (&protocol.Request{Kind: protocol.RequestResolve, ID: protocol.ID{1}}).Encode()}
+	resolve := Proposal{Request: true, Body: new(protocol.Resolve{Transaction: protocol.ID{1}}.Request()).Encode()}
 	passes := func() bool {
 		_, err := c.try(c.leader(g1), g1, resolve)
 		return err == nil
@@ -91,7 +91,8 @@ func TestARequestThatEndsALockPassesFullDisks(t *testing.T) {
 	c.eventually("the group knows requests", passes)
 	c.fillDisks(1, 2, 3)
 	c.eventually("a request that locks is refused", func() bool {
-		_, err := c.try(c.leader(g1), g1, Proposal{Request: true, Body: (&protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}}).Encode()})
+		_, err := c.try(c.leader(g1), g1,
+			Proposal{Request: true, Body: new(protocol.Prepare{Transaction: protocol.ID{1}}.Request()).Encode()})
 		return errors.Is(err, group.ErrOverloaded)
 	})
 	c.eventually("one that ends a lock is committed", passes)

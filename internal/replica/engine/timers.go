@@ -94,7 +94,9 @@ func (u *upkeep) proposeDue(m *member) {
 // proposeTime proposes an entry that moves the group's time, unless one is under way or the disk is full. Callers try again.
 func (u *upkeep) proposeTime(m *member, item protocol.Item) {
 	if m.host.Health.reserve.TakesEntries(m.spec.Group) && !m.tablesLackDisk() && !u.firing.Swap(true) {
-		m.queue.Push(&queue.Proposal{Item: item, Done: func([]byte, error) { u.firing.Store(false) }})
+		m.queue.Push(&queue.Proposal{
+			Item: item, Request: protocol.Peek(&item), Done: func([]byte, error) { u.firing.Store(false) },
+		})
 		m.loop.touch(m)
 	}
 }

@@ -219,7 +219,8 @@ func TestAPollThatWaitsGetsTheLastStateOfAGroupThatLingers(t *testing.T) {
 	first := <-ended
 	poll(first.known())
 	c.eventually("the poll waits", c.watchIsIdle(1))
-	c.command(g1, Proposal{Request: true, Body: (&protocol.Request{ID: protocol.ID{1}, Body: end}).Encode()})
+	keyed := protocol.Command{Key: protocol.Key{ID: protocol.ID{1}}, Body: end}
+	c.command(g1, Proposal{Request: true, Body: new(keyed.Request()).Encode()})
 	last := <-ended
 	if last.err != nil || last.Index <= first.Index {
 		t.Fatalf("after the end: %+v", last)

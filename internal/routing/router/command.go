@@ -95,7 +95,7 @@ func (c *commandCall) setBody(body []byte, o *calloption.Options) error {
 // addToken makes a request of a plain command, if it came with a token.
 func (c *commandCall) addToken(name string) {
 	if name != "" {
-		r := protocol.Request{Kind: protocol.RequestCommand, Name: name, Body: c.command.Body}
+		r := protocol.Command{Token: name, Body: c.command.Body}.Request()
 		c.command.Body, c.command.Request, c.plain = r.Encode(), true, true
 	}
 }
@@ -210,13 +210,13 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 // rewind has frozen. Its transaction holds other objects meanwhile, and the same rewind may be waiting for them.
 const lockedPrepareRounds = 6
 
-// fallsBack reports whether a failed attempt ends the call, see directRetryTime. The prepare of a direct transaction ends at its Stamp, unless its steps
-// may be running.
+// fallsBack reports whether a failed attempt ends the call, see directRetryTime. The prepare of a direct transaction
+// ends when it expires, unless its steps may be running.
 func (c *commandCall) fallsBack(err error) bool {
 	if c.command.Request && (!c.proposed || errors.Is(err, retryable.ErrLocked)) {
 		r, _ := protocol.DecodeRequest(c.command.Body)
 		if r.PreparesDirect() {
-			return c.router.Clock.Now().UnixNano() > int64(r.Stamp)
+			return c.router.Clock.Now().UnixNano() > r.Expires()
 		}
 		if r.Kind == protocol.RequestPrepare && errors.Is(err, retryable.ErrLocked) {
 			return c.rounds >= lockedPrepareRounds

@@ -104,7 +104,7 @@ func (c *commandCall) withdraw(ended error) error {
 	if !c.proposed || c.repeated && !c.firstSend || c.withdrawn != nil {
 		return ended
 	}
-	nothing := protocol.Request{Kind: protocol.RequestCollect}
+	nothing := protocol.Collect{}.Request()
 	c.withdrawn, c.command.Request, c.command.Body = ended, true, nothing.Encode()
 	return nil
 }

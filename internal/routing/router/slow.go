@@ -68,7 +68,7 @@ func (r *Router) describe(name string, body []byte, o *calloption.Options) (kind
 		switch {
 		case err == nil && request.TakesHold():
 			return timing.Transaction, timing.Hold
-		case err == nil && request.Kind == protocol.RequestResolve && request.ID.IsHold():
+		case err == nil && request.Head().Resolves().IsHold():
 			return "", "(release)"
 		case err == nil && request.Locks():
 			return timing.Transaction, operationsOf(name, request.Body)

@@ -100,7 +100,7 @@ func (a *album) rewindTo(to int64) {
 				a.t.Fatalf("the rewind fails: %s", answer.Body)
 			}
 			if answer.Status == protocol.StatusDeclined {
-				a.request(protocol.Request{Kind: protocol.RequestWake, Number: answer.Number + 1}, 0)
+				a.request(protocol.Wake{Life: answer.Number + 1}.Request(), 0)
 			}
 		}
 	}

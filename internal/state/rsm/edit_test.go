@@ -27,9 +27,13 @@ func TestAnEditNeedsItsRulesAndItsMark(t *testing.T) {
 	}{
 		"an edit":           {marked, feature.Release5, true},
 		"during an upgrade": {marked, feature.Release5 - 1, false},
-		"a command":         {protocol.Request{Kind: protocol.RequestCommand, Body: command}, feature.Release5, false},
-		"a message":         {protocol.Request{Kind: protocol.RequestDeliver, ID: protocol.ID{1}, Number: 2, Previous: 1, Stamp: 5, Name: "h", Type: "t", Body: command}, feature.Release5, false},
-		"a first message":   {protocol.Request{Kind: protocol.RequestDeliver, ID: protocol.ID{1}, Number: 1, Stamp: 5, Name: "h", Type: "t", Body: command}, feature.Release5, false},
+		"a command":         {protocol.Command{Body: command}.Request(), feature.Release5, false},
+		"a message": {protocol.Deliver{
+			Stream: protocol.ID{1}, Number: 2, Previous: 1, Stamp: 5, Sender: "h", SenderType: "t", Command: command,
+		}.Request(), feature.Release5, false},
+		"a first message": {protocol.Deliver{
+			Stream: protocol.ID{1}, Number: 1, Stamp: 5, Sender: "h", SenderType: "t", Command: command,
+		}.Request(), feature.Release5, false},
 	} {
 		var s State
 		s.Init(program.Identity{Group: 2, Name: "g", Type: d, KnownRules: feature.Newest}, group.Config{}, 1, 1)

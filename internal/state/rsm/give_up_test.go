@@ -57,12 +57,15 @@ func TestGivingUpWaitsForATransaction(t *testing.T) {
 	commitItems(t, s, 2, build.item(1, wish{Effect: "k"}))
 	giveUp := itemFor(s, *protocol.GiveUpRequest(s.Effects.Ordered()[0], build.do.GiveUp(wish{})))
 	steps := typedef.Steps{{Type: "shop", Body: build.item(2, wish{Cancel: "k"}).Body}}
-	commitItems(t, s, 3, itemFor(s, protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "a", Body: typedef.StepsFormat.Append(nil, steps)}))
+	commitItems(t, s, 3, itemFor(s, protocol.Prepare{
+		Transaction: protocol.ID{1}, Coordinator: "a", Steps: typedef.StepsFormat.Append(nil, steps),
+	}.Request()))
 	if evaluate(t, s, 4, giveUp).Entry != nil {
 		t.Fatal("it has passed the lock")
 	}
 	l, _ := transaction.LockOf(&s.Ledger, protocol.ID{1})
-	if commitItems(t, s, 5, itemFor(s, protocol.Request{Kind: protocol.RequestResolve, ID: l.ID, Number: l.Token}), giveUp); build.runs != 2 || s.Effects.Len() != 0 {
+	commitItems(t, s, 5, itemFor(s, protocol.Resolve{Transaction: l.ID, LockToken: l.Token}.Request()), giveUp)
+	if build.runs != 2 || s.Effects.Len() != 0 {
 		t.Errorf("%d commands ran, and %d effects are left", build.runs, s.Effects.Len())
 	}
 }

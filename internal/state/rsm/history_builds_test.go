@@ -35,7 +35,7 @@ func TestTimersRunAfterACommitToAStateThatTheBuildCanRead(t *testing.T) {
 	var sent recordedCommand
 	_, _ = set.Call(t.Context(), &sent, "a", nil)
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "shirt", Body: sent.body}})
-	vote := a.request(protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "coordinator", Body: steps}, 0)
+	vote := a.request(protocol.Prepare{Transaction: protocol.ID{1}, Coordinator: "coordinator", Steps: steps}.Request(), 0)
 
 	next.View()
 	if len(next.Unrunnable()) == 0 {

@@ -144,7 +144,8 @@ func TestATransactionThatOnlySendsNamesItsReceiver(t *testing.T) {
 	call(a, count, 1)
 	var sent recordedCommand
 	_, _ = tell.Call(t.Context(), &sent, "a", "receiver")
-	a.request(protocol.Request{Kind: protocol.RequestBegin, Body: typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "relay", Body: sent.body}})}, 0)
+	a.request(protocol.Begin{Steps: typedef.StepsFormat.Append(nil,
+		typedef.Steps{{Group: "a", Type: "relay", Body: sent.body}})}.Request(), 0)
 	changes := slices.Collect(a.Object.History().Changes(a.Object.Rows(), 0, history.Position{}))
 	if len(changes) != 2 || !slices.Equal(changes[0].Peers, []string{"receiver"}) {
 		t.Errorf("%d changes, and the last is %+v", len(changes), changes[0].Label)
@@ -221,7 +222,7 @@ func TestAnAbandonedRevivalIsFinished(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0)
-		a.request(protocol.Request{Kind: protocol.RequestWake, Number: a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Number + 1}, 0)
+		a.request(protocol.Wake{Life: a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Number + 1}.Request(), 0)
 		if r.Number++; by == "a restore" {
 			a.Group++
 			a.run(protocol.Item{Kind: protocol.ItemTime})
@@ -244,7 +245,7 @@ func TestAReleaseAndALaterRewindSayThatTheyWaitForAFullDisk(t *testing.T) {
 	a.leader.DiskFull = true
 	for _, request := range []protocol.Request{protocol.HistoryRequest(protocol.RewindRelease, r), protocol.HistoryRequest(protocol.RewindFreeze, history.Rewind{Number: 2, To: r.To})} {
 		if answer := a.request(request, 0); answer.Status != protocol.StatusPending || !strings.Contains(string(answer.Body), "full") {
-			t.Errorf("request %d: %+v", request.Number, answer)
+			t.Errorf("request %d: %+v", request.Verb(), answer)
 		}
 	}
 }

@@ -163,7 +163,7 @@ func TestHazard341_ALockedParticipantDoesNotAnswerForTheTimeOfItsVote(t *testing
 		t.Fatal(err)
 	}
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "album", Body: sent.body}})
-	prepare := protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "coordinator", Body: steps}
+	prepare := protocol.Prepare{Transaction: protocol.ID{1}, Coordinator: "coordinator", Steps: steps}.Request()
 	vote := a.request(prepare, 0)
 	outcome, err := typedef.OutcomeFormat.Decode(vote.Body)
 	if err != nil || outcome.Failed {
@@ -222,7 +222,7 @@ func TestHazard342_AnObjectComesBackWhole(t *testing.T) {
 	}
 	for a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0).Status == protocol.StatusPending {
 	}
-	a.request(protocol.Request{Kind: protocol.RequestWake, Number: a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Number + 1}, 0)
+	a.request(protocol.Wake{Life: a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Number + 1}.Request(), 0)
 	steps := 0
 	for done := false; !done; steps++ {
 		if a.Gone(feature.Newest) == nil || timeline.Shown(a.Object.Rows()).Size("photos").Rows != 0 {
@@ -242,7 +242,7 @@ func TestHazard342_AnEmptiedObjectIsThereDuringTheNextRewind(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := history.Rewind{Number: 1, To: a.now}
-	a.request(protocol.Request{Kind: protocol.RequestWake, Number: a.Ledger.Life() + 1}, 0)
+	a.request(protocol.Wake{Life: a.Ledger.Life() + 1}.Request(), 0)
 	a.add(1)
 	for _, verb := range []protocol.HistoryVerb{protocol.RewindFreeze, protocol.RewindApply, protocol.RewindRelease} {
 		a.request(protocol.HistoryRequest(verb, r), 0)
@@ -265,7 +265,7 @@ func TestHazard342_ACancelLeavesNoEndedObjectAwakeAndEmpty(t *testing.T) {
 	if answer := a.request(protocol.HistoryRequest(protocol.RewindRelease, r), 0); answer.Status != protocol.StatusDeclined || answer.Number != life {
 		t.Fatalf("the object does not wait for its wake: %+v", answer)
 	}
-	a.request(protocol.Request{Kind: protocol.RequestWake, Number: life + 1}, 0)
+	a.request(protocol.Wake{Life: life + 1}.Request(), 0)
 	for a.request(protocol.HistoryRequest(protocol.RewindRelease, r), 0).Status == protocol.StatusPending {
 	}
 	if rows := a.Object.Rows().Size("photos").Rows; rows != 3 || a.Object.Blank() || a.Ledger.Frozen() {
@@ -294,7 +294,7 @@ func TestTheNextLifeWaitsForTheBurialAlsoDuringABackup(t *testing.T) {
 	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
 		t.Fatal(err)
 	}
-	a.request(protocol.Request{Kind: protocol.RequestWake, Number: 2}, 1)
+	a.request(protocol.Wake{Life: 2}.Request(), 1)
 	a.expectPhotos(a.add(1), 1)
 	a.expectPhotos(full, 3*buriedRows)
 }

@@ -2,7 +2,6 @@ package rsm
 
 import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
-	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
@@ -104,9 +103,10 @@ type lives struct{}
 
 func (lives) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
 	if r.Kind == protocol.RequestWake {
-		lifecycle.WakeInto(&c.Writer, r.Number)
+		lifecycle.WakeInto(&c.Writer, r.Wake().Life)
 	} else {
-		lifecycle.NoteReported(&c.Writer, ident.GroupID(r.Stamp), r.Number)
+		reported := r.LifeReported()
+		lifecycle.NoteReported(&c.Writer, reported.Group, reported.Life)
 	}
 	return protocol.Answer{Number: c.Life()}, nil
 }

@@ -112,7 +112,7 @@ func albumIn(t *testing.T, phase lifecycle.Phase, onDemand bool) subject {
 			rewind(protocol.RewindFreeze, alive)
 		}
 		if phase == lifecycle.Reviving {
-			a.request(protocol.Request{Kind: protocol.RequestWake, Number: rewind(protocol.RewindApply, alive).Number + 1}, 0)
+			a.request(protocol.Wake{Life: rewind(protocol.RewindApply, alive).Number + 1}.Request(), 0)
 		}
 	case lifecycle.Sealed:
 		a.add(1)
@@ -222,7 +222,9 @@ func (s subject) steps(groups ...string) []byte {
 }
 
 func (s subject) deliver(isReply bool) string {
-	o := s.ask(protocol.Request{Kind: protocol.RequestDeliver, Brief: isReply, ID: protocol.ID{1}, Stamp: math.MaxInt64, Number: 1, Name: "b", Body: s.addCommand()})
+	o := s.ask(protocol.Deliver{
+		IsReply: isReply, Stream: protocol.ID{1}, Stamp: math.MaxInt64, Number: 1, Sender: "b", Command: s.addCommand(),
+	}.Request())
 	return o.or(s.commands.has("add"), "serves", "drops")
 }
 
@@ -237,30 +239,30 @@ var probes = map[string]func(subject) string{
 		return o.or(o.ends, "ends", "serves")
 	},
 	"Command with a key": func(s subject) string {
-		o := s.ask(protocol.Request{ID: protocol.ID{1}, Body: s.addCommand()})
+		o := s.ask(protocol.Command{Key: protocol.Key{ID: protocol.ID{1}}, Body: s.addCommand()}.Request())
 		return o.or(s.commands.has("add"), "serves", "runs nothing")
 	},
 	"Message": func(s subject) string { return s.deliver(false) },
 	"Reply":   func(s subject) string { return s.deliver(true) },
 	"Prepare": func(s subject) string {
-		o := s.ask(protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "b", Body: s.steps("a")})
+		o := s.ask(protocol.Prepare{Transaction: protocol.ID{1}, Coordinator: "b", Steps: s.steps("a")}.Request())
 		if vote, _ := protocol.DecodeAnswer(o.body); o.word == "" {
-			o = s.ask(protocol.Request{Kind: protocol.RequestResolve, ID: protocol.ID{1}, Number: vote.Number})
+			o = s.ask(protocol.Resolve{Transaction: protocol.ID{1}, LockToken: vote.Number}.Request())
 		}
 		return o.or(s.commands.has("add"), "serves", "runs nothing")
 	},
 	"Direct commit": func(s subject) string {
-		direct, _ := transaction.NewDirect(&protocol.Request{Body: s.steps("a", "b")}, protocol.ID{1}, "a")
+		direct, _ := transaction.NewDirect(&protocol.DirectBegin{Steps: s.steps("a", "b")}, protocol.ID{1}, "a")
 		vote := transaction.Vote{Name: "b", Token: 1, Outcome: typedef.OutcomeFormat.Append(nil, typedef.Outcome{Results: [][]byte{{1}}})}
 		o := s.ask(direct.Voted([]transaction.Vote{vote}, nil))
 		a, _ := protocol.DecodeAnswer(o.body)
 		return o.or(a.Status == protocol.StatusDeclined, "declines", "serves")
 	},
 	"Wake": func(s subject) string {
-		return cmp.Or(s.ask(protocol.Request{Kind: protocol.RequestWake, Number: s.Ledger.Life() + 1}).word, "serves")
+		return cmp.Or(s.ask(protocol.Wake{Life: s.Ledger.Life() + 1}.Request()).word, "serves")
 	},
 	"Bookkeeping": func(s subject) string {
-		return cmp.Or(s.ask(protocol.Request{Kind: protocol.RequestInquire, ID: protocol.ID{1}}).word, "serves")
+		return cmp.Or(s.ask(protocol.Inquire{Transaction: protocol.ID{1}}.Request()).word, "serves")
 	},
 	"Register": func(s subject) string {
 		o := s.send(protocol.Item{Kind: protocol.ItemRegister})

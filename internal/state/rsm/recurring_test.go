@@ -54,7 +54,8 @@ func TestARecurringTimerKeepsItsTimesThroughSnapshotsAndOutages(t *testing.T) {
 func TestRelease3SeesNoRecurringTimersOrTokens(t *testing.T) {
 	forBothKinds(t, func(t *testing.T, define func(string, func() *cart) *group.Definition[cart]) {
 		c := newClockwork(define, feature.Release3)
-		for _, out := range commitItems(t, c.State, 2, protocol.Item{Body: c.start}, itemFor(c.State, protocol.Request{Name: "ann", Body: c.note})) {
+		for _, out := range commitItems(t, c.State, 2, protocol.Item{Body: c.start},
+			itemFor(c.State, protocol.Command{Token: "ann", Body: c.note}.Request())) {
 			if err := errorOf(out); err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
 				t.Errorf("item %d: %v", out.Item, err)
 			}
@@ -89,12 +90,14 @@ func TestStoredTimersOfVersions3And4(t *testing.T) {
 func TestATokenCountsOnlyForItsOwnRequest(t *testing.T) {
 	forBothKinds(t, func(t *testing.T, define func(string, func() *cart) *group.Definition[cart]) {
 		c := newClockwork(define, feature.Release4)
-		commitItems(t, c.State, 2, itemFor(c.State, protocol.Request{Name: "ann", Body: c.note}), protocol.Item{Body: c.note})
+		note := protocol.Command{Token: "ann", Body: c.note}
+		commitItems(t, c.State, 2, itemFor(c.State, note.Request()), protocol.Item{Body: c.note})
 		want := []string{"ann", ""}
 		if c.IsObject() {
 			claim := typedef.StepsFormat.Append(nil, typedef.Steps{{Type: "clockwork", Body: c.note, Token: "admin"}})
 			for _, token := range []string{"bob", ""} {
-				commitItems(t, c.State, 3, itemFor(c.State, protocol.Request{Kind: protocol.RequestBegin, Name: token, Body: claim}), protocol.Item{Body: c.note})
+				begin := protocol.Begin{Token: token, Steps: claim}
+				commitItems(t, c.State, 3, itemFor(c.State, begin.Request()), protocol.Item{Body: c.note})
 				want = append(want, token, "")
 			}
 		}

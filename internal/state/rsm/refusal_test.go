@@ -42,9 +42,12 @@ func serveRequest(t *testing.T, s *State, r protocol.Request) ([]byte, error) {
 func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
 	command := []byte("\x01c\x80")
 	requests := map[string]protocol.Request{
-		"key":         {Kind: protocol.RequestCommand, ID: protocol.ID{1}, Body: command},
-		"message":     {Kind: protocol.RequestDeliver, ID: protocol.ID{1}, Stamp: 1, Number: 1, Body: command},
-		"transaction": {Kind: protocol.RequestBegin, ID: protocol.ID{1}, Body: typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: command}})},
+		"key":     protocol.Command{Key: protocol.Key{ID: protocol.ID{1}}, Body: command}.Request(),
+		"message": protocol.Deliver{Stream: protocol.ID{1}, Stamp: 1, Number: 1, Command: command}.Request(),
+		"transaction": protocol.Begin{
+			Key:   protocol.Key{ID: protocol.ID{1}},
+			Steps: typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: command}}),
+		}.Request(),
 	}
 	for _, c := range []struct {
 		first   error
@@ -80,7 +83,9 @@ func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
 func TestTheCallerSeesARefusalThatTheTextOfAnErrorHides(t *testing.T) {
 	d := group.DefineObject("t", func() *int { return new(int) })
 	group.Command0(d, "c", func(*int) (int, error) { return 0, protocol.Retell("the shop is busy", group.ErrTooManyMessages) })
-	_, err := serveRequest(t, newState(d), protocol.Request{ID: protocol.ID{1}, Body: []byte("\x01c\x80")})
+	_, err := serveRequest(t, newState(d), protocol.Command{
+		Key: protocol.Key{ID: protocol.ID{1}}, Body: []byte("\x01c\x80"),
+	}.Request())
 	if !errors.Is(err, group.ErrTooManyMessages) || !strings.HasSuffix(err.Error(), ": the shop is busy") {
 		t.Errorf("the caller gets %v", err)
 	}
@@ -128,7 +133,10 @@ func TestAnAskGetsItsReplyWhateverTheSizeOfTheAnswer(t *testing.T) {
 			return make([]byte, size), nil
 		})
 		s := newState(d)
-		_, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestDeliver, ID: protocol.ID{1}, Stamp: 1, Number: 1, Name: "h", Type: "t", Reply: "r", Body: []byte("\x01c\x80")})
+		_, err := serveRequest(t, s, protocol.Deliver{
+			Stream: protocol.ID{1}, Stamp: 1, Number: 1, Sender: "h", SenderType: "t", ReplyTo: "r",
+			Command: []byte("\x01c\x80"),
+		}.Request())
 		replies := slices.Collect(messages.Messages(&s.Ledger, "h", 0))
 		if err != nil || !s.Object.Blank() || len(replies) != 1 || size == 0 && !bytes.Contains(replies[0].Command, []byte("x: "+cause.Error())) {
 			t.Errorf("a result of %d bytes: %v, and %d replies", size, err, len(replies))
@@ -148,7 +156,8 @@ func TestACommandMayPassOnOnlyTheTextOfARefusal(t *testing.T) {
 	})
 	s := newState(d)
 	for range 2 {
-		if _, err := serveRequest(t, s, protocol.Request{ID: protocol.ID{1}, Body: []byte("\x01c\x80")}); !errors.Is(err, group.ErrTooManyPending) {
+		keyed := protocol.Command{Key: protocol.Key{ID: protocol.ID{1}}, Body: []byte("\x01c\x80")}
+		if _, err := serveRequest(t, s, keyed.Request()); !errors.Is(err, group.ErrTooManyPending) {
 			t.Fatal(err)
 		}
 	}
@@ -183,7 +192,8 @@ func TestABriefKeyInTheFirstEntryTakesNoRoomOfTheApplication(t *testing.T) {
 	s := newState(d)
 	s.Name = "g"
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: []byte("\x01c\x80")}})
-	if _, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestBegin, ID: protocol.ID{1}, Brief: true, Body: steps}); err != nil {
+	begin := protocol.Begin{Key: protocol.Key{ID: protocol.ID{1}, Brief: true}, Steps: steps}
+	if _, err := serveRequest(t, s, begin.Request()); err != nil {
 		t.Fatal(err)
 	}
 	if keys, brief := s.Ledger.Count(ledger.RecordKey), s.Ledger.BriefBytes(); keys != 0 || brief == 0 {
@@ -198,7 +208,8 @@ func TestATransactionStopsAtTheStepWhoseResultIsTooMuch(t *testing.T) {
 	s := newState(d)
 	s.Name = "g"
 	steps := slices.Repeat(typedef.Steps{{Group: "g", Type: "t", Query: true, Body: []byte("\x01q\x80")}}, 100)
-	if _, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestBegin, Body: typedef.StepsFormat.Append(nil, steps)}); err != nil || runs != 2 {
+	begin := protocol.Begin{Steps: typedef.StepsFormat.Append(nil, steps)}
+	if _, err := serveRequest(t, s, begin.Request()); err != nil || runs != 2 {
 		t.Errorf("%d steps have run: %v", runs, err)
 	}
 }

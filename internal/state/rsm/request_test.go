@@ -20,7 +20,10 @@ func FuzzRequest(f *testing.F) {
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: command}, {Group: "h", Type: "t", Body: command}})
 	var seeds [][]byte
 	for kind := range protocol.RequestHistory + 1 {
-		r := protocol.Request{Kind: kind, ID: protocol.ID{1}, Number: 1, Stamp: 1, Name: "h", Type: "t", Reply: "c", Body: command}
+		r := protocol.Deliver{
+			Stream: protocol.ID{1}, Number: 1, Stamp: 1, Sender: "h", SenderType: "t", ReplyTo: "c", Command: command,
+		}.Request()
+		r.Kind = kind // a message fills the slots that the other kinds use
 		if r.Locks() {
 			r.Body = steps
 		}

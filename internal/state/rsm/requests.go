@@ -34,7 +34,7 @@ type features struct {
 func (f *features) serverOf(r *protocol.Request) stage.Server {
 	switch r.Kind {
 	case protocol.RequestCommand:
-		if r.Number != 0 { // see protocol.GiveUpRequest
+		if r.GivesUp() {
 			return &f.pending
 		}
 		return keys.Server{}
@@ -89,7 +89,9 @@ func (f *features) serveChores(c *stage.Context, body []byte) error {
 }
 
 // isUnheard reports whether nobody gets the result of a request's command.
-func isUnheard(r *protocol.Request) bool { return r.Kind == protocol.RequestDeliver && r.Reply == "" }
+func isUnheard(r *protocol.Request) bool {
+	return r.Kind == protocol.RequestDeliver && r.Deliver().ReplyTo == ""
+}
 
 // A machineRequest is a request that a member of a state machine serves. It is the outbox of a command that came with a token, or is tentative.
 type machineRequest struct {

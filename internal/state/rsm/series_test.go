@@ -124,9 +124,8 @@ func newDiaries(t *testing.T) *twoDiaries {
 // A pending is a direct transaction, and what its groups have answered so far.
 type pending struct {
 	transaction.Direct
-	request protocol.Request
-	votes   []transaction.Vote
-	answer  protocol.Answer
+	votes  []transaction.Vote
+	answer protocol.Answer
 }
 
 type diaryCommand interface {
@@ -136,9 +135,10 @@ type diaryCommand interface {
 func (w *twoDiaries) begin(key string, inA, inB diaryCommand) *pending {
 	steps := typedef.Steps{{Group: "a", Type: "diary", Body: commandOf(w.t, inA)}, {Group: "b", Type: "diary", Body: commandOf(w.t, inB)}}
 	p := new(pending)
-	p.request, _ = protocol.Keyed(protocol.RequestDirect, key, typedef.StepsFormat.Append(nil, steps))
+	k, _ := protocol.TransactionKey(key)
+	begin := protocol.DirectBegin{Key: k, Steps: typedef.StepsFormat.Append(nil, steps)}
 	w.count++
-	p.Direct, _ = transaction.NewDirect(&p.request, protocol.DirectID(w.count), "b")
+	p.Direct, _ = transaction.NewDirect(&begin, protocol.DirectID(w.count), "b")
 	return p
 }
 
@@ -230,8 +230,8 @@ func TestASeriesHasOnlyTheTransactionsThatMayShareALock(t *testing.T) {
 	for name, change := range map[string]func(first, second *pending){
 		"another coordinator":  func(_, second *pending) { second.Coordinator = "c" },
 		"the same transaction": func(first, second *pending) { second.ID = first.ID },
-		"the first is alone":   func(first, _ *pending) { first.request.Type = protocol.Alone },
-		"the second is alone":  func(_, second *pending) { second.request.Type = protocol.Alone },
+		"the first is alone":   func(first, _ *pending) { first.Begin.Alone = true },
+		"the second is alone":  func(_, second *pending) { second.Begin.Alone = true },
 		"three groups":         func(_, second *pending) { second.Names = append(second.Names, "c") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -278,7 +278,7 @@ func TestAVoteCountsOnlyAfterTheVeryLockOfItsPredecessor(t *testing.T) {
 		"forgotten": func(w *twoDiaries, all []*pending) {
 			w.prepare(2, all...)
 			w.finish(all[0])
-			w.b.entry(protocol.Chores([]protocol.Request{{Kind: protocol.ChoreForget, ID: all[0].ID}}))
+			w.b.entry(protocol.Chores([]protocol.Request{protocol.Forget{Transaction: all[0].ID}.Request()}))
 		},
 		"locked again by a late copy": func(w *twoDiaries, all []*pending) {
 			w.prepare(1, all[0])
@@ -417,9 +417,14 @@ func TestDirectRequestsAreDeclinedBeforeVersion6(t *testing.T) {
 	id, steps := protocol.ID{1}, a.steps("a", "b")
 	key := string(append(bytes.Repeat([]byte{2}, len(id)), 0))
 	vote := typedef.OutcomeFormat.Append(nil, typedef.Outcome{Results: [][]byte{{1}}})
+	// These values give the bytes of release 5, which used the slots differently.
 	for _, r := range []protocol.Request{
-		{Kind: protocol.RequestPrepare, ID: id, Name: "b", Number: uint64(protocol.Direct), Reply: key, Body: steps},
-		{Kind: protocol.RequestVoted, Type: string(id[:]), Number: 1, Reply: string(vote), Body: steps},
+		protocol.Prepare{
+			Transaction: id, Coordinator: "b", Attempt: protocol.Direct, Replaces: protocol.HoldRef(key), Steps: steps,
+		}.Request(),
+		protocol.Voted{
+			Transaction: id, Votes: string(vote), Begin: protocol.DirectBegin{Patience: 1, Steps: steps},
+		}.Request(),
 	} {
 		if answer := a.request(r, 0); answer.Status != protocol.StatusDeclined || a.Ledger.HasErrands() {
 			t.Errorf("a request of kind %d has the answer %+v", r.Kind, answer)

@@ -196,13 +196,15 @@ func TestALargeIndexIsBuiltInSteps(t *testing.T) {
 	}
 	expect(1000, false, group.ErrIndexNotReady)
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: deleteOne}})
-	if _, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "a", Body: steps}); err != nil {
+	prepare := protocol.Prepare{Transaction: protocol.ID{1}, Coordinator: "a", Steps: steps}
+	if _, err := serveRequest(t, s, prepare.Request()); err != nil {
 		t.Fatal(err)
 	}
 	lead(t, s, trial.Leader{})
 	expect(1000, false, group.ErrIndexNotReady)
 	lock, _ := transaction.LockOf(&s.Ledger, protocol.ID{1})
-	if _, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestResolve, ID: protocol.ID{1}, Number: lock.Token}); err != nil {
+	resolve := protocol.Resolve{Transaction: protocol.ID{1}, LockToken: lock.Token}
+	if _, err := serveRequest(t, s, resolve.Request()); err != nil {
 		t.Fatal(err)
 	}
 	for range 4 {
@@ -225,7 +227,9 @@ func TestUpkeepGoesOnAfterFailuresAndBetweenTransactions(t *testing.T) {
 	}
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: addOne}})
 	for n := range byte(6) {
-		release, next := protocol.Request{Kind: protocol.RequestResolve, ID: s.Ledger.Holder()}, protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1 + n}, Name: "a", Body: steps}
+		release, next := protocol.Resolve{Transaction: s.Ledger.Holder()}.Request(), protocol.Prepare{
+			Transaction: protocol.ID{1 + n}, Coordinator: "a", Steps: steps,
+		}.Request()
 		apply(t, s, evaluate(t, s, s.Time+2e9, item(release), item(next)).Entry)
 	}
 	if _, err := s.Query(countAll, feature.Newest); err != nil {

@@ -11,7 +11,7 @@ func inAttempts(name, file, old, new, test string) Mutant {
 // attemptMutants are bugs of transactions that ask all groups at once: direct ones, and those that release 5 has begun.
 var attemptMutants = []Mutant{
 	inAttempts("parallel-prepare-takes-a-held-lock", "internal/state/rsm/transaction/direct.go",
-		"r.Brief && c.Locked() {", "r.Brief && c.Holder() == r.ID {", "PollsReleaseLaterNames"),
+		"r.NoWait && c.Locked() {", "r.NoWait && c.Holder() == r.Transaction {", "PollsReleaseLaterNames"),
 	inAttempts("attempt-decides-after-its-end", "internal/state/rsm/transaction/protocol.go",
 		" || l.Attempt != d.Attempt {", " {", "AttemptsThatAreOver"),
 	inAttempts("ordered-prepare-leaves-the-lock-to-a-release", "internal/state/rsm/transaction/protocol.go",

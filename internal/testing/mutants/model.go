@@ -42,7 +42,7 @@ var modelMutants = []Mutant{
 	foundByModel("group-that-lingers-is-listed", "internal/replica/coordinator/life.go",
 		"if life == 0 {", "if life == 0 || s.Ledger.Dormant() {", "Simulator", "keys,ending"),
 	foundByModel("refused-message-is-used-up", "internal/state/rsm/messages/serve.go",
-		"\tif refused {\n", "\tif refused && r.Reply != \"\" {\n", "Grouptest", "messages,refusals"),
+		"\tif refused {\n", "\tif refused && r.ReplyTo != \"\" {\n", "Grouptest", "messages,refusals"),
 	foundByModel("reply-has-an-error-although-the-command-was-applied", "internal/state/rsm/messages/serve.go",
 		"command.Room = maxMessageCommand", "_ = command.Room", "Grouptest", "asks,results"),
 	foundByModel("refusal-uses-a-try-of-a-timer", "internal/state/rsm/schedule/stage.go",

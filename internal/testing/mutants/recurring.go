@@ -41,7 +41,7 @@ var recurringMutants = []Mutant{
 	},
 	{
 		Name: "step-claims-a-token", Hazard: 261, File: "internal/state/rsm/transaction/steps.go", Level: ByTest,
-		Old: "if !steps.SetToken(r.Name) {", New: "if steps[0].Token != \"\" || !steps.SetToken(r.Name) {",
+		Old: "if !steps.SetToken(r.Token) {", New: "if steps[0].Token != \"\" || !steps.SetToken(r.Token) {",
 		Why: notSimulated, CaughtBy: "./internal/state/rsm -run ^TestATokenCountsOnly",
 	},
 }

@@ -27,7 +27,8 @@ var togetherMutants = []Mutant{
 	{
 		Name: "prepare-takes-a-held-lock", Hazard: 230, File: "internal/state/rsm/transaction/stage.go",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,together,faults"),
-		Old: "\t\t\treturn r.ID == holder || r.Brief || takesOver(it, holder)\n", New: "\t\t\treturn true\n", CaughtBy: moneyIsConserved,
+		Old: "\t\t\treturn head.Transaction() == holder || head.NoWait() || head.TakesOver(it, holder)\n",
+		New: "\t\t\treturn true\n", CaughtBy: moneyIsConserved,
 	},
 	{
 		Name: "decision-commits-the-lock-of-a-late-prepare", Hazard: 230, File: "internal/state/rsm/transaction/protocol.go",

@@ -195,7 +195,7 @@ func (s *clubScript) abandon(e club.Enrollment, waitsFor string) {
 // hold takes a hold, as a function does after several conflicts, and waits until the request that would end it is
 // stalled.
 func (s *clubScript) hold(name string) {
-	r := protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID(typedef.HoldID(1)), Number: uint64(protocol.Hold)}
+	r := protocol.Prepare{Transaction: protocol.ID(typedef.HoldID(1)), Attempt: protocol.Hold}.Request()
 	must(s.t, s.poster.Post(s.t.Context(), coordinator.Address{Name: name}, r)[0].Err)
 	s.awaitHeld(protocol.RequestResolve, name)
 }

@@ -196,7 +196,7 @@ func (g *replicaSet) end() {
 }
 
 func (g *replicaSet) wake() {
-	g.request(protocol.Request{Kind: protocol.RequestWake, Number: g.leader.Ledger.Life() + pick[uint64](g.world, 1, 1, 1, 0, 3)}, nil)
+	g.request(protocol.Wake{Life: g.leader.Ledger.Life() + pick[uint64](g.world, 1, 1, 1, 0, 3)}.Request(), nil)
 }
 
 // sendMalformed proposes an item that no node would send.
@@ -214,6 +214,8 @@ func (g *replicaSet) sendMalformed() {
 		if kind > protocol.RequestHistory { // a kind that no release knows
 			kind = 200
 		}
-		g.request(protocol.Request{Kind: kind, Number: uint64(g.below(7)), Body: pick(g.world, nil, []byte{1, 2})}, nil)
+		r := protocol.Deliver{Number: uint64(g.below(7)), Command: pick(g.world, nil, []byte{1, 2})}.Request()
+		r.Kind = kind // which gives the fields another meaning
+		g.request(r, nil)
 	}
 }

@@ -19,14 +19,14 @@ func (g *replicaSet) runCourier() {
 		g.deliver(pair)
 	}
 	for c := range messages.Closings(&s.Ledger) {
-		g.named(c.To).chore(protocol.Request{Kind: protocol.ChoreClose, ID: c.ID, Stamp: c.Stamp}, func(protocol.Answer, error) {
-			g.chore(protocol.Request{Kind: protocol.ChoreClosed, ID: c.ID}, nil)
+		g.named(c.To).chore(protocol.CloseStream{Stream: c.ID, Stamp: c.Stamp}.Request(), func(protocol.Answer, error) {
+			g.chore(protocol.StreamClosed{Stream: c.ID}.Request(), nil)
 		})
 	}
 	if l, locked := transaction.LockOf(&s.Ledger, s.Ledger.Holder()); locked && l.Coordinator == "" {
 		g.coordinate(l)
 	} else if locked && l.ID.IsHold() { // it expires, or its function releases it
-		g.request(protocol.Request{Kind: protocol.RequestResolve, ID: l.ID, Brief: g.oneIn(2)}, nil)
+		g.request(protocol.Resolve{Transaction: l.ID, HoldExpired: g.oneIn(2)}.Request(), nil)
 	} else if locked && g.oneIn(2) {
 		g.inquire(l)
 	}
@@ -34,7 +34,7 @@ func (g *replicaSet) runCourier() {
 		g.announce(id)
 	}
 	if life := s.Unreported(); life != 0 && g.oneIn(3) {
-		g.chore(protocol.Request{Kind: protocol.ChoreReported, Stamp: uint64(s.Group), Number: life}, nil)
+		g.chore(protocol.LifeReported{Group: s.Group, Life: life}.Request(), nil)
 	}
 	if s.Sealed != 0 && !g.hasEndedForGood() && g.oneIn(2) {
 		g.propose(numberItem(protocol.ItemUnseal, s.Sealed), nil)
@@ -55,18 +55,18 @@ func (g *replicaSet) chore(r protocol.Request, done func(protocol.Answer, error)
 func (g *replicaSet) deliver(p messages.Pair) {
 	previous, left := uint64(0), 1+g.below(3)
 	for m := range messages.Messages(&g.leader.Ledger, p.To, 0) {
-		r := protocol.Request{
-			Kind: protocol.RequestDeliver, ID: p.ID, Stamp: p.Stamp, Name: g.name, Type: typeName, Number: m.Number, Previous: previous,
-			Reply: m.Reply, Brief: m.IsReply, Body: m.Command,
-		}
+		r := protocol.Deliver{
+			Stream: p.ID, Stamp: p.Stamp, Sender: g.name, SenderType: typeName, Number: m.Number, Previous: previous,
+			ReplyTo: m.Reply, IsReply: m.IsReply, Command: m.Command,
+		}.Request()
 		if previous = m.Number; g.oneIn(8) {
 			continue
 		}
 		g.named(p.To).request(r, func(a protocol.Answer, err error) {
 			if a.Status == protocol.StatusStale {
-				g.chore(protocol.Request{Kind: protocol.ChoreRestamp, ID: p.ID, Name: p.To, Stamp: a.Number}, nil)
+				g.chore(protocol.Restamp{Stream: p.ID, Receiver: p.To, Horizon: a.Number}.Request(), nil)
 			} else if err == nil && a.Status == protocol.StatusDone {
-				g.chore(protocol.Request{Kind: protocol.ChoreAcknowledge, ID: p.ID, Name: p.To, Number: m.Number}, nil)
+				g.chore(protocol.Acknowledge{Stream: p.ID, Receiver: p.To, Delivered: m.Number}.Request(), nil)
 			}
 		})
 		if left--; left == 0 {
@@ -89,7 +89,7 @@ func (g *replicaSet) runEffect() {
 	if batch, _ := tables.DecodeBatch(e.Arg); len(batch.Items) > 0 && g.oneIn(2) {
 		item := pick(g.world, batch.Items...).Position
 		item.Number += pick[uint64](g.world, 0, 0, 0, 1, 2)
-		g.request(protocol.SkipItemRequest(e.Action, group.Position(item)), nil)
+		g.request(protocol.SkipItem{Consumer: e.Action, Item: group.Position(item)}.Request(), nil)
 	} else if g.oneIn(2) {
 		g.request(*protocol.GiveUpRequest(e, &typedef.GiveUp{Command: g.newCommand()}), nil)
 	}
@@ -99,12 +99,14 @@ func (g *replicaSet) runEffect() {
 func (g *replicaSet) cancel() {
 	if g.oneIn(2) {
 		key := pick(g.world, "0", "1", "2")
-		g.request(protocol.Request{Kind: protocol.RequestCancelTimers, Name: pick(g.world, "run", "novel"), Brief: g.oneIn(3), Body: []byte(key)}, nil)
+		g.request(protocol.CancelTimers{
+			Operation: pick(g.world, "run", "novel"), Waiting: g.oneIn(3), Key: []byte(key),
+		}.Request(), nil)
 		return
 	}
 	to := pick(g.world, slices.Collect(messages.Pairs(&g.leader.Ledger))...).To
 	m := pick(g.world, slices.Collect(messages.Messages(&g.leader.Ledger, to, 0))...)
-	g.request(protocol.Request{Kind: protocol.RequestCancel, Name: to, Number: pick(g.world, 0, m.Number)}, nil)
+	g.request(protocol.CancelMessages{Receiver: to, Number: pick(g.world, 0, m.Number)}.Request(), nil)
 }
 
 // holdTimers holds the timers that the leader's build cannot run, and releases the others.

@@ -103,27 +103,24 @@ func (g *replicaSet) runFunction() {
 func (g *replicaSet) commitFunction(steps typedef.Steps, others []*replicaSet) {
 	body := typedef.StepsFormat.Append(nil, steps)
 	if steps.NeedsOrder() || len(others) == 0 || g.oneIn(3) {
-		r, _ := protocol.Keyed(protocol.RequestBegin, "", body)
-		r.Reply = string(steps[0].Hold)
-		g.begin(r)
+		g.begin(protocol.Begin{Replaces: protocol.HoldRef(steps[0].Hold), Steps: body})
 		return
 	}
-	r, _ := protocol.Keyed(protocol.RequestDirect, "", body)
+	r := protocol.DirectBegin{Steps: body}
 	d, _ := transaction.NewDirect(&r, protocol.DirectID(g.random.Uint64()), g.name)
 	g.poll(&d, others, nil, len(others) == 1)
 }
 
 // holdObject takes a hold or renews it. Often a function follows, whose commit takes the place of the hold.
 func (g *replicaSet) holdObject() {
-	r := protocol.Request{
-		Kind: protocol.RequestPrepare, ID: protocol.ID(typedef.HoldID(g.random.Uint64())), Number: uint64(protocol.Hold),
-		Brief: g.oneIn(3),
+	r := protocol.Prepare{
+		Transaction: protocol.ID(typedef.HoldID(g.random.Uint64())), Attempt: protocol.Hold, NoWait: g.oneIn(3),
 	}
 	if holder := g.leader.Ledger.Holder(); holder.IsHold() {
-		r.ID[0] |= typedef.RenewedHold
-		r.Reply = string(holder[:])
+		r.Transaction[0] |= typedef.RenewedHold
+		r.Replaces = protocol.HoldRef(holder[:])
 	}
-	g.request(r, func(protocol.Answer, error) {
+	g.request(r.Request(), func(protocol.Answer, error) {
 		if g.oneIn(4) {
 			g.holdObject()
 		} else if !g.oneIn(3) {

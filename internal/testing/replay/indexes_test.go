@@ -96,9 +96,7 @@ func (g *replicaSet) queryIndex(q globalindex.Inquiry) []byte {
 }
 
 func (g *replicaSet) requestIndex(q globalindex.Inquiry) {
-	g.request(protocol.Request{
-		Kind: protocol.RequestIndex, Brief: q.Probe != nil, Body: globalindex.InquiryFormat.Append(nil, q),
-	}, nil)
+	g.request(protocol.AskIndex{IsProbe: q.Probe != nil, Inquiry: globalindex.InquiryFormat.Append(nil, q)}.Request(), nil)
 }
 
 // sendToIndexes fetches a batch and acknowledges it, as the object's effect or the keeper does.

@@ -75,14 +75,17 @@ func (g *replicaSet) lead() {
 	holder := s.Ledger.Holder()
 	var batch, waiting []proposal
 	for _, p := range g.queue {
-		passes, waits := transaction.Passes(&p.item, holder, transaction.Successors(&s.Ledger)), lifecycle.Frozen.ActionFor(&p.item) == lifecycle.AwaitRewind
+		head := protocol.Peek(&p.item)
+		passes, waits := transaction.Passes(&p.item, head, holder, transaction.Successors(&s.Ledger)),
+			lifecycle.Frozen.ActionFor(&p.item) == lifecycle.AwaitRewind
 		if careful && (holder != protocol.ID{} && !passes || s.Ledger.Frozen() && waits) {
 			waiting = append(waiting, p)
 			continue
 		}
 		batch = append(batch, p)
 		g.logf("  item %d/%d: passes %t, waits for a rewind %t, conflicts %t, collects %t, freezes %t, runs %q", p.item.Kind, protocol.KindOf(&p.item),
-			passes, waits, transaction.Conflicts(&p.item, holder), protocol.Collects(&p.item), protocol.Freezes(&p.item), protocol.Operations(&p.item, g.name))
+			passes, waits, transaction.Conflicts(&p.item, head, holder), head.Kind == protocol.RequestCollect,
+			protocol.Freezes(&p.item), protocol.Operations(&p.item, g.name))
 	}
 	if g.queue = waiting; len(batch) > 0 {
 		g.commit(batch)

@@ -11,7 +11,7 @@ import (
 )
 
 // newTransaction returns a caller's request with at least one step for each of the groups.
-func (w *world) newTransaction(kind protocol.RequestKind, groups ...*replicaSet) protocol.Request {
+func (w *world) newTransaction(groups ...*replicaSet) protocol.Begin {
 	var steps typedef.Steps
 	for _, g := range append(groups, groups[:w.below(2)]...) {
 		step := typedef.Step{Group: g.name, Type: typeName, Body: encode(client.run, script{[]action{{Verb: putRow, N: w.below(9)}, {N: 1}}})}
@@ -28,21 +28,20 @@ func (w *world) newTransaction(kind protocol.RequestKind, groups ...*replicaSet)
 	if w.version == lastVersion && w.oneIn(3) {
 		key = w.slots[w.below(len(w.slots))].Next()
 	}
-	r, _ := protocol.Keyed(kind, key, typedef.StepsFormat.Append(nil, steps))
-	r.Name = pick(w, "", "bob")
-	return r
+	k, _ := protocol.TransactionKey(key)
+	return protocol.Begin{Key: k, Token: pick(w, "", "bob"), Steps: typedef.StepsFormat.Append(nil, steps)}
 }
 
 // transact begins a transaction that this group coordinates.
 func (g *replicaSet) transact() {
 	groups := slices.DeleteFunc(slices.Clone(g.groups), func(o *replicaSet) bool { return o.name < g.name || o != g && g.oneIn(5) })
-	g.begin(g.newTransaction(protocol.RequestBegin, groups...))
+	g.begin(g.newTransaction(groups...))
 }
 
-func (g *replicaSet) begin(r protocol.Request) {
-	g.request(r, func(a protocol.Answer, _ error) {
+func (g *replicaSet) begin(r protocol.Begin) {
+	g.request(r.Request(), func(a protocol.Answer, _ error) {
 		if a.Status == protocol.StatusPending && !g.oneIn(4) {
-			g.request(protocol.Request{Kind: protocol.RequestCollect, ID: protocol.ID(a.Body)}, nil)
+			g.request(protocol.Collect{Transaction: protocol.ID(a.Body)}.Request(), nil)
 		}
 	})
 }
@@ -72,16 +71,16 @@ func (g *replicaSet) prepare(id protocol.ID, steps typedef.Steps, names []string
 		return
 	}
 	own, _ := steps.Of(names[0])
-	r := protocol.Request{
-		Kind: protocol.RequestPrepare, ID: id, Name: g.name, Reply: string(own[0].Hold),
-		Body: typedef.StepsFormat.Append(nil, own),
+	r := protocol.Prepare{
+		Transaction: id, Coordinator: g.name, Replaces: protocol.HoldRef(own[0].Hold),
+		Steps: typedef.StepsFormat.Append(nil, own),
 	}
 	if g.oneIn(10) { // as a leader of release 5 asks
-		r.Number, r.Brief = uint64(protocol.Parallel), true
+		r.Attempt, r.NoWait = protocol.Parallel, true
 	}
-	g.named(names[0]).request(r, func(a protocol.Answer, err error) {
+	g.named(names[0]).request(r.Request(), func(a protocol.Answer, err error) {
 		if a.Status == protocol.StatusBusy {
-			g.request(protocol.Request{Kind: protocol.RequestFallBack, ID: id, Name: names[0]}, nil)
+			g.request(protocol.FallBack{Transaction: id, Conflict: names[0]}.Request(), nil)
 			return
 		}
 		vote, unreadable := typedef.OutcomeFormat.Decode(a.Body)
@@ -103,7 +102,7 @@ func (g *replicaSet) announce(id protocol.ID) {
 	for _, p := range all {
 		g.named(p.Name).request(p.Resolve(id), func(protocol.Answer, error) {
 			if left--; left == 0 {
-				g.chore(protocol.Request{Kind: protocol.ChoreForget, ID: id}, nil)
+				g.chore(protocol.Forget{Transaction: id}.Request(), nil)
 			}
 		})
 	}
@@ -111,7 +110,8 @@ func (g *replicaSet) announce(id protocol.ID) {
 
 // inquire asks the coordinator about a participant's lock.
 func (g *replicaSet) inquire(l transaction.Lock) {
-	g.named(l.Coordinator).request(protocol.Request{Kind: protocol.RequestInquire, ID: l.ID, Name: g.name}, func(a protocol.Answer, err error) {
+	inquiry := protocol.Inquire{Transaction: l.ID, Participant: g.name}
+	g.named(l.Coordinator).request(inquiry.Request(), func(a protocol.Answer, err error) {
 		if err != nil || a.Status == protocol.StatusDone {
 			g.request(transaction.Participant{Token: a.Number, Outcome: a.Body}.Resolve(l.ID), nil)
 		}
@@ -129,7 +129,8 @@ func (g *replicaSet) transactDirectly() {
 		others, count = []*replicaSet{pick(g.world, others...)}, 1+g.below(4)
 	}
 	for range count {
-		r := g.newTransaction(protocol.RequestDirect, append([]*replicaSet{g}, others...)...)
+		begin := g.newTransaction(append([]*replicaSet{g}, others...)...)
+		r := protocol.DirectBegin{Key: begin.Key, Token: begin.Token, Steps: begin.Steps}
 		d, _ := transaction.NewDirect(&r, protocol.DirectID(g.random.Uint64()), g.name)
 		g.poll(&d, others, nil, len(others) == 1)
 	}
@@ -146,11 +147,11 @@ func (g *replicaSet) poll(d *transaction.Direct, left []*replicaSet, votes []tra
 		switch outcome, _ := typedef.OutcomeFormat.Decode(a.Body); {
 		case !waits && (a.Status == protocol.StatusBusy || g.oneIn(4)):
 			if g.oneIn(2) {
-				next.request(protocol.Request{Kind: protocol.RequestRelease, ID: d.ID, Number: uint64(protocol.Parallel)}, nil)
+				next.request(protocol.Release{Transaction: d.ID, Attempt: protocol.Parallel}.Request(), nil)
 			}
 			g.poll(d, left, votes, true)
 		case err != nil || a.Status != protocol.StatusDone:
-			g.request(protocol.Decline(protocol.StatusDeclined, next.name), nil)
+			g.request(protocol.Decline{Status: protocol.StatusDeclined, Cause: next.name}.Request(), nil)
 		case outcome.Failed:
 			g.decideDirectly(d, append(votes, transaction.Vote{Name: next.name, Token: a.Number, Outcome: a.Body}))
 		default:

@@ -89,7 +89,8 @@ func (f *fleetRun) countVote(participant string, prepare *protocol.Request, answ
 	steps, _ := typedef.StepsFormat.Decode(prepare.Body)
 	for path, taken := range map[string]bool{
 		DirectVotes: true, SuccessorVotes: vote.After != nil, FailedSuccessors: vote.After != nil && vote.Failed,
-		VotesAlone: len(steps.Groups()) == 2 && prepare.SeriesOf() == "", ReservedVotes: participant > prepare.Name, VotesAtOnce: prepare.Brief,
+		VotesAlone:    len(steps.Groups()) == 2 && prepare.SeriesOf() == "",
+		ReservedVotes: participant > prepare.DirectPrepare().Coordinator, VotesAtOnce: prepare.Head().NoWait(),
 	} {
 		if taken {
 			f.countPath(path)

@@ -145,7 +145,9 @@ func (l *Ledger) Counts() (keys, messages int64) {
 
 // Releases reports whether an item may be what all others wait for, since it can end the transaction that holds the object, or one of its successors.
 func (l *Ledger) Releases(it *protocol.Item) bool {
-	return l.Holder != protocol.ID{} && it.Kind == protocol.ItemRequest && transaction.Passes(it, l.Holder, nil) && !transaction.Conflicts(it, l.Holder)
+	head := protocol.Peek(it)
+	return l.Holder != protocol.ID{} && it.Kind == protocol.ItemRequest &&
+		transaction.Passes(it, head, l.Holder, nil) && !transaction.Conflicts(it, head, l.Holder)
 }
 
 // noLedger is that of a group that uses none of them.

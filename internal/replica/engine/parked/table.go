@@ -82,7 +82,8 @@ func (t *Table) Join(key Key, done func([]byte, error)) bool {
 // Open opens a transaction for a member, and passes it to the courier. Request.Done is called exactly once.
 func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 	key, item := opening.Key, opening.Item
-	_, r, _ := protocol.ReadItem(opening.Body)
+	_, request, _ := protocol.ReadItem(opening.Body)
+	r := request.DirectBegin()
 	t.count++
 	// The count begins again with the process, which may go on in the same term.
 	d.id = protocol.DirectID(uint64(key.Group), key.Term, t.count, uint64(t.Exec.Now().UnixNano()), uint64(t.Rand(1<<30)))

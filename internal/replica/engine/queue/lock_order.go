@@ -25,7 +25,17 @@ type Lock struct {
 
 func (l Lock) isHeld() bool { return l.Holder != protocol.ID{} }
 
-func (l Lock) passes(it *protocol.Item) bool { return transaction.Passes(it, l.Holder, l.Successors) }
+func (l Lock) passes(p *Proposal) bool {
+	return transaction.Passes(&p.Item, p.Request, l.Holder, l.Successors)
+}
+
+func (p *Proposal) conflicts(holder protocol.ID) bool {
+	return transaction.Conflicts(&p.Item, p.Request, holder)
+}
+
+func (p *Proposal) freezes() bool {
+	return p.Request.Kind == protocol.RequestHistory && protocol.Freezes(&p.Item)
+}
 
 // hasUnapplied reports whether the log has entries that may have changed the lock.
 func hasUnapplied(o Object) bool {
@@ -38,13 +48,7 @@ const mostOvertakes = 8
 
 // WantsLock reports whether a proposal may lock the object.
 func (p *Proposal) WantsLock() bool {
-	return p.Request == protocol.RequestBegin || p.Request == protocol.RequestPrepare
-}
-
-// series returns protocol.Request.SeriesOf for a proposal that wants the lock.
-func (p *Proposal) series() string {
-	_, r, _ := protocol.ReadItem(p.Item.Body)
-	return r.SeriesOf()
+	return p.Request.Kind == protocol.RequestBegin || p.Request.Kind == protocol.RequestPrepare
 }
 
 // AwaitsRelease reports whether all proposals wait for the transaction that holds the object.
@@ -57,11 +61,11 @@ func (q *Queue) AwaitsRelease(o Object) bool {
 	all := true
 	for i := range q.waiting {
 		p := &q.waiting[i]
-		if l.passes(&p.Item) {
+		if l.passes(p) {
 			return false
 		}
 		p.Locked = true
-		if p.Request == protocol.RequestVoted && p.Direct.GivesUp(l.Holder, o.Now()) {
+		if p.Request.Kind == protocol.RequestVoted && p.Direct.GivesUp(l.Holder, o.Now()) {
 			q.bytes -= p.Size()
 			p.Decline(o.Terms())
 			q.bytes += p.Size()
@@ -75,7 +79,7 @@ func (q *Queue) AwaitsRelease(o Object) bool {
 func (q *Queue) dropExpired(o Object, l Lock) {
 	now := o.FleetTime()
 	q.Refuse(func(_ int, p *Proposal) error {
-		if p.Expires == 0 || p.Expires >= now || l.passes(&p.Item) {
+		if p.Expires == 0 || p.Expires >= now || l.passes(p) {
 			return nil
 		}
 		o.Dropped(p)
@@ -89,16 +93,16 @@ func (q *Queue) dropAbandonedHolds() {
 	var released []protocol.ID
 	expired := false
 	for i := range q.waiting {
-		if p := &q.waiting[i]; p.Hold && p.Request == protocol.RequestResolve {
-			head := protocol.Peek(&p.Item)
-			released, expired = append(released, head.ID), expired || head.Brief
+		if head := &q.waiting[i].Request; head.Kind == protocol.RequestResolve && head.Transaction().IsHold() {
+			released, expired = append(released, head.Transaction()), expired || head.HoldExpired()
 		}
 	}
 	if len(released) == 0 {
 		return
 	}
 	q.remove(func(_ int, p *Proposal) bool {
-		drop := p.Hold && p.Request == protocol.RequestPrepare && (expired || slices.Contains(released, protocol.Peek(&p.Item).ID))
+		id := p.Request.Transaction()
+		drop := id.IsHold() && p.Request.Kind == protocol.RequestPrepare && (expired || slices.Contains(released, id))
 		if drop {
 			p.Done(protocol.StatusResult(protocol.StatusBusy), nil)
 		}
@@ -120,9 +124,9 @@ func (q *Queue) order(o Object) int {
 			q.waiting[i].Locked = true
 		}
 		// The holder's caller gets the outcome with the entry that decides.
-		first += advance(q.waiting[first:], func(p *Proposal) bool { return protocol.Collects(&p.Item) })
+		first += advance(q.waiting[first:], func(p *Proposal) bool { return p.Request.Kind == protocol.RequestCollect })
 		// Each transaction ahead of a freeze could wait for seconds for an object that the same rewind has frozen.
-		first += advance(q.waiting[first:], func(p *Proposal) bool { return protocol.Freezes(&p.Item) })
+		first += advance(q.waiting[first:], (*Proposal).freezes)
 	} else if reserved {
 		q.dropExpired(o, l)
 		q.answerConflicts(l.Holder, false)
@@ -141,12 +145,12 @@ func (q *Queue) order(o Object) int {
 // advanceReleases moves the proposals to the front that need not wait for the holder, and then the releases of its successors in their order.
 // It returns their number, and whether they may leave the object free.
 func advanceReleases(waiting []Proposal, l Lock) (n int, mayFree bool) {
-	n = advance(waiting, func(p *Proposal) bool { return l.passes(&p.Item) && !transaction.Conflicts(&p.Item, l.Holder) })
+	n = advance(waiting, func(p *Proposal) bool { return l.passes(p) && !p.conflicts(l.Holder) })
 	if n == 0 {
 		return 0, false
 	}
 	for _, id := range l.Successors {
-		found := advance(waiting[n:], func(p *Proposal) bool { return transaction.Resolves(&p.Item) == id })
+		found := advance(waiting[n:], func(p *Proposal) bool { return p.Request.Resolves() == id })
 		if found == 0 {
 			return n, false
 		}
@@ -176,7 +180,7 @@ func advance(waiting []Proposal, wanted func(*Proposal) bool) (n int) {
 // may find the object free, the prepare whose turn it is then keeps its place.
 func (q *Queue) answerConflicts(holder protocol.ID, mayBeFree bool) {
 	q.remove(func(_ int, p *Proposal) bool {
-		busy := !mayBeFree && p.Request == protocol.RequestPrepare && transaction.Conflicts(&p.Item, holder)
+		busy := !mayBeFree && p.conflicts(holder)
 		if busy {
 			p.Done(protocol.StatusResult(protocol.StatusBusy), nil)
 		}
@@ -195,7 +199,9 @@ func chooseLocker(waiting []Proposal, lockers int) {
 		waiting[lockers].putOff++
 		return
 	}
-	first := advance(waiting[:lockers], func(p *Proposal) bool { return p.Request == protocol.RequestVoted && p.Direct.AgainstOrder() })
+	first := advance(waiting[:lockers], func(p *Proposal) bool {
+		return p.Request.Kind == protocol.RequestVoted && p.Direct.AgainstOrder()
+	})
 	copy(waiting[first+1:lockers+1], waiting[first:lockers])
 	waiting[first] = next
 }
@@ -205,14 +211,14 @@ func gatherSeries(lockers []Proposal) {
 	if len(lockers) < 3 {
 		return
 	}
-	series := lockers[0].series()
+	series := lockers[0].series
 	if series == "" {
 		return
 	}
 	n, passed := 1, 0 // the length of the series, and how many of the others after it have been counted as overtaken
 	for i := 1; i < len(lockers) && n < transaction.MaxSeries; i++ {
 		p := lockers[i]
-		if other := p.series() != series; other && p.overtaken >= mostOvertakes {
+		if other := p.series != series; other && p.overtaken >= mostOvertakes {
 			return
 		} else if other {
 			continue

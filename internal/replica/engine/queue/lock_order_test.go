@@ -8,12 +8,14 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
+var begin = requestProposal(protocol.Begin{}.Request())
+
 // However many transactions come that hold other groups, one that begins here gets its turn.
 func TestPreparesGoFirstButNobodyStarves(t *testing.T) {
-	waiting := numbered(Proposal{Request: protocol.RequestBegin}, Proposal{Request: protocol.RequestBegin})
+	waiting := numbered(begin, begin)
 	var served []uint64 // 0 for a prepare
 	for !slices.Contains(served, 2) && len(served) < 100 {
-		waiting = append(waiting, Proposal{Request: protocol.RequestPrepare, HoldsOthers: true})
+		waiting = append(waiting, Proposal{Request: protocol.Head{Kind: protocol.RequestPrepare}, HoldsOthers: true})
 		preferPrepare(waiting)
 		served, waiting = append(served, waiting[0].Item.Sequence), waiting[1:]
 	}
@@ -43,7 +45,9 @@ func expectOrder(t *testing.T, waiting []Proposal, want ...uint64) {
 }
 
 func requestProposal(r protocol.Request) Proposal {
-	return Proposal{Request: r.Kind, Item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
+	p := Proposal{Item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
+	p.Describe(&r)
+	return p
 }
 
 func TestAdvanceKeepsTheOrderOfBothKinds(t *testing.T) {
@@ -67,7 +71,7 @@ func TestAdvanceKeepsTheOrderOfBothKinds(t *testing.T) {
 
 func TestReleasesGoFirstInTheOrderOfTheirSeries(t *testing.T) {
 	resolve := func(id byte) Proposal {
-		return requestProposal(protocol.Request{Kind: protocol.RequestResolve, ID: protocol.ID{id}})
+		return requestProposal(protocol.Resolve{Transaction: protocol.ID{id}}.Request())
 	}
 	l := Lock{Successors: []protocol.ID{{2}, {3}, {4}, {5}}}
 	l.Holder = protocol.ID{1}
@@ -82,8 +86,7 @@ func TestReleasesGoFirstInTheOrderOfTheirSeries(t *testing.T) {
 
 // inSeries returns a prepare that can share a lock with others of its coordinator.
 func inSeries(coordinator string) Proposal {
-	r := protocol.Request{Kind: protocol.RequestPrepare, Name: coordinator, Number: uint64(protocol.Direct), Previous: protocol.PrepareInSeries}
-	return Proposal{Request: r.Kind, Item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
+	return requestProposal(protocol.DirectPrepare{Coordinator: coordinator, InSeries: true}.Request())
 }
 
 func TestTheNextLockerTakesItsSeriesAlong(t *testing.T) {
@@ -94,7 +97,7 @@ func TestTheNextLockerTakesItsSeriesAlong(t *testing.T) {
 
 func TestASeriesDoesNotStarveOtherLockers(t *testing.T) {
 	member := inSeries("x")
-	waiting := numbered(member, Proposal{Request: protocol.RequestBegin}, member, member)
+	waiting := numbered(member, begin, member, member)
 	for range mostOvertakes {
 		gatherSeries(waiting)
 		expectOrder(t, waiting, 1, 3, 4, 2)
@@ -105,8 +108,8 @@ func TestASeriesDoesNotStarveOtherLockers(t *testing.T) {
 }
 
 func TestCommandsDoNotStarveALocker(t *testing.T) {
-	voted := Proposal{Request: protocol.RequestVoted, Direct: new(parked.Transaction)}
-	waiting := numbered(Proposal{}, voted, Proposal{Request: protocol.RequestBegin}, Proposal{Request: protocol.RequestBegin})
+	voted := Proposal{Request: protocol.Head{Kind: protocol.RequestVoted}, Direct: new(parked.Transaction)}
+	waiting := numbered(Proposal{}, voted, begin, begin)
 	for range mostOvertakes {
 		chooseLocker(waiting, 2)
 		expectOrder(t, waiting, 1, 2, 3, 4)
@@ -119,7 +122,7 @@ func TestOnlyThePrepareWhoseTurnItIsOutlastsAConflict(t *testing.T) {
 	for mayBeFree, left := range map[bool][]uint64{false: {1, 4, 5}, true: {1, 2, 4, 5}} {
 		busy := 0
 		prepare := func(id byte, waits bool) Proposal {
-			p := requestProposal(protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{id}, Brief: !waits})
+			p := requestProposal(protocol.Prepare{Transaction: protocol.ID{id}, NoWait: !waits}.Request())
 			p.Done = func([]byte, error) { busy++ }
 			return p
 		}

@@ -20,15 +20,20 @@ type Proposal struct {
 	Received    int64                 // monotonic; 0 for an item that manages the group
 	Deadline    int64                 // monotonic; 0 for none
 	Expires     int64                 // the fleet's time at which a transaction no longer wants the lock, or 0
-	Request     protocol.RequestKind
-	Checked     bool // the builds of all members can run it
-	HasTerms    bool // the leader has added its protocol.Terms
-	Locked      bool // it has waited for a transaction
-	HoldsOthers bool // its transaction has locked other groups
-	Hold        bool // it takes or ends the hold of a transaction function
+	Request     protocol.Head         // must be set if Item is a request, see Describe
+	Checked     bool                  // the builds of all members can run it
+	HasTerms    bool                  // the leader has added its protocol.Terms
+	Locked      bool                  // it has waited for a transaction
+	HoldsOthers bool                  // its transaction has locked other groups
 
-	overtaken uint8 // by other transactions that want the lock
-	putOff    uint8 // by entries that had no room for it
+	overtaken uint8  // by other transactions that want the lock
+	putOff    uint8  // by entries that had no room for it
+	series    string // see protocol.Request.SeriesOf
+}
+
+// Describe notes what the queue needs to know about the request in the item, so that searches need not decode it.
+func (p *Proposal) Describe(r *protocol.Request) {
+	p.Request, p.Expires, p.HoldsOthers, p.series = r.Head(), r.Expires(), r.HoldsOthers(), r.SeriesOf()
 }
 
 // Size returns about how many bytes the proposal takes in an entry.
@@ -41,8 +46,9 @@ func (p *Proposal) IsCall() bool {
 
 // Decline makes a proposal tell its caller that nothing was done.
 func (p *Proposal) Decline(terms protocol.Terms) {
-	r := protocol.Decline(protocol.StatusDeclined, "")
-	p.Item.Body, p.Request, p.Expires = terms.Item(r.Encode()), r.Kind, 0
+	r := protocol.Decline{Status: protocol.StatusDeclined}.Request()
+	p.Item.Body = terms.Item(r.Encode())
+	p.Describe(&r)
 }
 
 // Fitting returns how many proposals, at least one, fit into an entry, and about how large it is.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -29,10 +30,6 @@ func (s *script) FleetTime() int64                { return s.now }
 func (s *script) Terms() protocol.Terms           { return protocol.Terms{} }
 func (s *script) Dropped(*Proposal)               { s.out.WriteString("dropped ") }
 
-var requestKinds = map[string]protocol.RequestKind{
-	"begin": protocol.RequestBegin, "prepare": protocol.RequestPrepare, "resolve": protocol.RequestResolve,
-}
-
 // push adds a proposal for a line such as "prepare a tx=1 expires=5".
 func (s *script) push(t *testing.T, line string) {
 	kind, args, err := datadriven.ParseLine(line)
@@ -44,12 +41,21 @@ func (s *script) push(t *testing.T, line string) {
 	d.MaybeScanArgs(t, "tx", &tx)
 	d.MaybeScanArgs(t, "size", &size)
 	p := Proposal{Item: protocol.Item{Kind: protocol.ItemCommand, Body: make([]byte, size)}}
-	if k, ok := requestKinds[kind]; ok {
-		p = requestProposal(protocol.Request{Kind: k, ID: protocol.ID{byte(tx)}, Brief: d.HasArg("no-wait")})
+	id := protocol.ID{byte(tx)}
+	if d.HasArg("hold") {
+		copy(id[len(id)-len(typedef.HoldMark):], typedef.HoldMark)
+	}
+	switch kind {
+	case "begin":
+		p = begin
+	case "prepare":
+		p = requestProposal(protocol.Prepare{Transaction: id, NoWait: d.HasArg("no-wait")}.Request())
+	case "resolve":
+		p = requestProposal(protocol.Resolve{Transaction: id}.Request())
 	}
 	d.MaybeScanArgs(t, "deadline", &p.Deadline)
 	d.MaybeScanArgs(t, "expires", &p.Expires)
-	p.HoldsOthers, p.Hold, p.Item.Sequence = d.HasArg("holds-others"), d.HasArg("hold"), uint64(len(s.names))
+	p.HoldsOthers, p.Item.Sequence = d.HasArg("holds-others"), uint64(len(s.names))
 	p.Done = func(result []byte, err error) {
 		if string(result) == string(protocol.StatusResult(protocol.StatusBusy)) {
 			err = errors.New("busy")

@@ -36,7 +36,7 @@ func (s *Stage) Precedes(items []protocol.Item) bool { return len(items) > 0 && 
 
 // next returns the number to which the cut must move before an item, or 0. Saved rows cost more with each change, so any item gives them up.
 func (s *Stage) next(it *protocol.Item) uint64 {
-	if it.Kind == protocol.ItemRequest && protocol.Peek(it).Cut > s.Cut.Number() {
+	if it.Kind == protocol.ItemRequest && cutOf(it) > s.Cut.Number() {
 		if terms, r, err := protocol.ReadItem(it.Body); err == nil && s.Cut.Passes(terms.Cut, r.Kind) {
 			return terms.Cut
 		}
@@ -48,4 +48,9 @@ func (s *Stage) next(it *protocol.Item) uint64 {
 		return s.Newest
 	}
 	return 0
+}
+
+func cutOf(request *protocol.Item) uint64 {
+	_, cut, _ := protocol.PeekWithTerms(request)
+	return cut
 }

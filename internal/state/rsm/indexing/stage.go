@@ -193,7 +193,7 @@ func (s *Stage) renewEffect(visited bool) {
 
 // Serve implements stage.Server. A probe passes a lock, and a step waits for it.
 func (s *Stage) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
-	q, err := globalindex.InquiryFormat.Decode(r.Body)
+	q, err := globalindex.InquiryFormat.Decode(r.AskIndex().Inquiry)
 	switch {
 	case err != nil || !c.IsObject: // no leader proposes this for a state machine
 		return protocol.Answer{}, protocol.ErrBadRequest

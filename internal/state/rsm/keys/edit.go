@@ -22,7 +22,7 @@ const editKeyTime = 24 * time.Hour
 // record, which is among the brief keys and so takes no room of the application.
 //
 //	answer of the record = last batch(uvarint) its answer
-func applyEdit(c *stage.Context, r *protocol.Request) ([]byte, error) {
+func applyEdit(c *stage.Context, r *protocol.Command) ([]byte, error) {
 	switch {
 	case !c.IsObject: // no leader proposes this
 		return nil, protocol.ErrEditOfMachine
@@ -33,7 +33,7 @@ func applyEdit(c *stage.Context, r *protocol.Request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	keyed, key, fingerprint := r.ID != protocol.ID{}, ledger.KeyFor(ledger.RecordOutcome, r.ID), fingerprintOf(r)
+	keyed, key, fingerprint := r.Key.ID != protocol.ID{}, ledger.KeyFor(ledger.RecordOutcome, r.Key.ID), fingerprintOf(r)
 	var last uint64
 	if first := c.Recall(key, c.Now); keyed && first != nil {
 		var n int
@@ -51,7 +51,7 @@ func applyEdit(c *stage.Context, r *protocol.Request) ([]byte, error) {
 	if err := c.Refusal(); err != nil {
 		return nil, err
 	}
-	result, _, err := c.Run(stage.Command{Body: r.Body, Token: r.Name, Edit: true})
+	result, _, err := c.Run(stage.Command{Body: r.Body, Token: r.Token, Edit: true})
 	if keyed && err == nil && feature.EditContinuity.In(c.Rules) { // the fields of relation.Continuity
 		result = binary.AppendUvarint(binary.AppendUvarint(result, last), (c.Life()+1)/2)
 	}

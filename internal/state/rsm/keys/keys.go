@@ -26,8 +26,8 @@ const (
 )
 
 // lookUp returns the first answer to the key of a request. If there is none, it returns an error unless the group has room for one.
-func lookUp(c *stage.Context, r *protocol.Request, fingerprint protocol.ID) (answer []byte, err error) {
-	if first := c.Recall(ledger.KeyFor(ledger.RecordKey, r.ID), c.Now); first != nil {
+func lookUp(c *stage.Context, key protocol.Key, fingerprint protocol.ID) (answer []byte, err error) {
+	if first := c.Recall(ledger.KeyFor(ledger.RecordKey, key.ID), c.Now); first != nil {
 		if first.Fingerprint() != fingerprint {
 			return nil, group.ErrKeyReused
 		}
@@ -44,17 +44,17 @@ func lookUp(c *stage.Context, r *protocol.Request, fingerprint protocol.ID) (ans
 	return nil, fmt.Errorf("it has %d keys with %d bytes: %w", c.Count(ledger.RecordKey), c.Bytes(ledger.RecordKey), group.ErrTooManyKeys)
 }
 
-func keyTime(c *stage.Context, r *protocol.Request) time.Duration {
-	if r.Brief {
+func keyTime(c *stage.Context, key protocol.Key) time.Duration {
+	if key.Brief {
 		return BriefTime
 	}
 	return c.Terms.KeyTime
 }
 
 // fingerprintOf tells the calls apart that might have the same key.
-func fingerprintOf(r *protocol.Request) protocol.ID {
+func fingerprintOf(r *protocol.Command) protocol.ID {
 	id := protocol.HashOf(r.Body)
-	id[0] = byte(r.Kind)
+	id[0] = byte(protocol.RequestCommand)
 	return id
 }
 
@@ -62,21 +62,23 @@ func fingerprintOf(r *protocol.Request) protocol.ID {
 type Server struct{}
 
 // Serve implements stage.Server.
-func (Server) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
-	serve := command
-	if r.Edits() && (c.IsObject || feature.Edits.In(c.Rules)) { // in the log of a state machine, release 4 takes it for a command
-		serve = applyEdit
+func (Server) Serve(c *stage.Context, request *protocol.Request) (a protocol.Answer, err error) {
+	r := request.Command()
+	// In the log of a state machine, release 4 takes an edit for a command.
+	if r.Edit && (c.IsObject || feature.Edits.In(c.Rules)) {
+		a.Body, err = applyEdit(c, &r)
+	} else {
+		a.Body, err = command(c, &r)
 	}
-	result, err := serve(c, r)
-	return protocol.Answer{Body: result}, err
+	return a, err
 }
 
-func command(c *stage.Context, r *protocol.Request) ([]byte, error) {
-	run := stage.Command{Body: r.Body, Token: r.Name}
-	keyed, fingerprint := r.ID != protocol.ID{}, protocol.ID{}
+func command(c *stage.Context, r *protocol.Command) ([]byte, error) {
+	run := stage.Command{Body: r.Body, Token: r.Token}
+	keyed, fingerprint := r.Key.ID != protocol.ID{}, protocol.ID{}
 	if keyed {
 		fingerprint, run.Room = fingerprintOf(r), MaxKeptResult
-		if first, err := lookUp(c, r, fingerprint); err != nil || first != nil {
+		if first, err := lookUp(c, r.Key, fingerprint); err != nil || first != nil {
 			return first, err
 		}
 	} else if c.Definition != nil && string(r.Body) == typedef.Discard {
@@ -85,7 +87,7 @@ func command(c *stage.Context, r *protocol.Request) ([]byte, error) {
 	if err := c.Refusal(); err != nil {
 		return nil, err
 	}
-	if keyed && r.IsTentative() && feature.TentativeCommands.In(c.Rules) {
+	if keyed && r.Tentative && feature.TentativeCommands.In(c.Rules) {
 		run.InVain = new(bool)
 	}
 	result, refused, err := c.Run(run)
@@ -94,7 +96,7 @@ func command(c *stage.Context, r *protocol.Request) ([]byte, error) {
 	}
 	answer := protocol.EncodeAnswer(result, err, int(c.Rules))
 	if keyed && !refused {
-		c.Remember(ledger.KeyFor(ledger.RecordKey, r.ID), keyTime(c, r), fingerprint, answer)
+		c.Remember(ledger.KeyFor(ledger.RecordKey, r.Key.ID), keyTime(c, r.Key), fingerprint, answer)
 	}
 	return answer, nil
 }
@@ -107,9 +109,9 @@ func Expire(w *ledger.Writer) {
 
 // HasKey reports whether the key of a request has an answer at a time, in ns since 1970.
 func HasKey(l *ledger.Ledger, r *protocol.Request, now int64) bool {
-	key := ledger.KeyFor(ledger.RecordKey, r.ID)
+	key := ledger.KeyFor(ledger.RecordKey, r.Key().ID)
 	if r.Edits() {
-		key = ledger.KeyFor(ledger.RecordOutcome, r.ID)
+		key = ledger.KeyFor(ledger.RecordOutcome, r.Key().ID)
 	}
-	return r.ID != protocol.ID{} && l.Recall(key, now) != nil
+	return r.Key().ID != protocol.ID{} && l.Recall(key, now) != nil
 }

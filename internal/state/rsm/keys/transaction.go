@@ -23,17 +23,17 @@ const (
 )
 
 // lookUpBrief is lookUp for a brief key. Under older rules, it may have been put among the keys of the application.
-func lookUpBrief(c *stage.Context, r *protocol.Request, fingerprint protocol.ID) (answer []byte, err error) {
-	first := c.Recall(ledger.KeyFor(ledger.RecordOutcome, r.ID), c.Now)
+func lookUpBrief(c *stage.Context, key protocol.Key, fingerprint protocol.ID) (answer []byte, err error) {
+	first := c.Recall(ledger.KeyFor(ledger.RecordOutcome, key.ID), c.Now)
 	if first == nil {
-		first = c.Recall(ledger.KeyFor(ledger.RecordKey, r.ID), c.Now)
+		first = c.Recall(ledger.KeyFor(ledger.RecordKey, key.ID), c.Now)
 	}
 	switch {
 	case first == nil && c.BriefBytes() >= maxBriefBytes:
 		return nil, fmt.Errorf("clients have begun too many transactions here in %v: %w", BriefTime, group.ErrOverloaded)
-	case first == nil, useIn(first.Fingerprint()) < r.Previous:
+	case first == nil, useIn(first.Fingerprint()) < key.Use:
 		return nil, nil
-	case useIn(first.Fingerprint()) > r.Previous:
+	case useIn(first.Fingerprint()) > key.Use:
 		return nil, fmt.Errorf("its client no longer waits for it: %w", group.ErrSessionExpired)
 	case first.Fingerprint() != fingerprint:
 		return nil, group.ErrKeyReused
@@ -77,18 +77,18 @@ type Claim struct {
 
 // Take looks up the key of a RequestBegin. It returns the first outcome if there is one, and an error if the group has no room for the key.
 // hash is that of the encoded steps.
-func (k *Claim) Take(c *stage.Context, r *protocol.Request, hash protocol.ID) (first []byte, err error) {
+func (k *Claim) Take(c *stage.Context, key protocol.Key, hash protocol.ID) (first []byte, err error) {
 	fingerprint := hash
-	fingerprint[0] = byte(r.Kind)
-	if r.Previous != 0 {
-		fingerprint = withUse(fingerprint, r.Previous)
+	fingerprint[0] = byte(protocol.RequestBegin)
+	if key.Use != 0 {
+		fingerprint = withUse(fingerprint, key.Use)
 	}
-	k.Key, k.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), keyTime(c, r)
-	if r.Brief && feature.BriefKeys.In(c.Rules) {
+	k.Key, k.KeyTime = append(bytes.Clone(key.ID[:]), fingerprint[:]...), keyTime(c, key)
+	if key.Brief && feature.BriefKeys.In(c.Rules) {
 		k.Key = append(k.Key, 1)
-		return lookUpBrief(c, r, fingerprint)
+		return lookUpBrief(c, key, fingerprint)
 	}
-	return lookUp(c, r, fingerprint)
+	return lookUp(c, key, fingerprint)
 }
 
 // Taken reports whether the transaction has a key.

@@ -21,25 +21,25 @@ type Value struct {
 	Encoded []byte
 }
 
-func valueKey(key string) (protocol.Request, error) {
-	r, err := protocol.Keyed(protocol.RequestCommand, key, nil)
-	if err == nil && (key == "" || r.Brief) {
+func valueKey(key string) (protocol.Key, error) {
+	k, err := protocol.CommandKey(key)
+	if err == nil && (key == "" || k.Brief) {
 		err = fmt.Errorf("%w: the key is empty or begins with a zero byte", group.ErrInvalidArgument)
 	}
-	return r, err
+	return k, err
 }
 
 // Reserve returns the Value for a step of role KeepsValue. known says that the key has a value already.
 func Reserve(c *stage.Context, step *typedef.Step) (v Value, known bool, err error) {
-	r, err := valueKey(step.Key)
+	k, err := valueKey(step.Key)
 	if err != nil {
 		return v, false, err
 	}
 	if len(step.Value) > MaxKeptResult {
 		return v, false, fmt.Errorf("its value has %d bytes, and a key allows %d: %w", len(step.Value), MaxKeptResult, group.ErrStateTooLarge)
 	}
-	first, err := lookUp(c, &r, valueFingerprint)
-	return Value{r.ID, c.Terms.KeyTime, step.Value}, first != nil, err
+	first, err := lookUp(c, k, valueFingerprint)
+	return Value{k.ID, c.Terms.KeyTime, step.Value}, first != nil, err
 }
 
 // Keep stores the value, if there is one.
@@ -51,11 +51,11 @@ func (v *Value) Keep(c *stage.Context) {
 
 // LookUpValue answers a trial of mode LookUp.
 func LookUpValue(l *ledger.Ledger, key string, now int64) (typedef.TrialAnswer, error) {
-	r, err := valueKey(key)
+	k, err := valueKey(key)
 	if err != nil {
 		return typedef.TrialAnswer{}, err
 	}
-	switch first := l.Recall(ledger.KeyFor(ledger.RecordKey, r.ID), now); {
+	switch first := l.Recall(ledger.KeyFor(ledger.RecordKey, k.ID), now); {
 	case first == nil:
 		return typedef.TrialAnswer{Status: typedef.Missing}, nil
 	case first.Fingerprint() != valueFingerprint:

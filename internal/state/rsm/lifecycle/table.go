@@ -140,8 +140,8 @@ func classify(it *protocol.Item) (kind Kind, onDemand bool) {
 		}
 		return PlainCommand, false
 	case protocol.ItemRequest:
-		head := protocol.Peek(it)
-		return classifyRequest(head), head.OnDemand
+		head, _, onDemand := protocol.PeekWithTerms(it)
+		return classifyRequest(head), onDemand
 	case protocol.ItemRegister:
 		return Register, false
 	case protocol.ItemEndUnused:
@@ -155,7 +155,7 @@ func classifyRequest(head protocol.Head) Kind {
 	case protocol.RequestCommand:
 		return Command
 	case protocol.RequestDeliver:
-		if head.Brief {
+		if head.IsReply() {
 			return Reply
 		}
 		return Message

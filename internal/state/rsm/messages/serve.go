@@ -26,25 +26,28 @@ type Server struct{}
 func (Server) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
 	switch w := &c.Writer; r.Kind {
 	case protocol.RequestDeliver:
-		return deliver(c, r)
+		return deliver(c, new(r.Deliver()))
 	case protocol.RequestCancel:
-		return protocol.Answer{Number: cancel(w, r.Name, r.Number)}, nil
+		which := r.CancelMessages()
+		return protocol.Answer{Number: cancel(w, which.Receiver, which.Number)}, nil
 	case protocol.ChoreAcknowledge:
-		acknowledge(w, r.Name, r.ID, r.Number)
+		chore := r.Acknowledge()
+		acknowledge(w, chore.Receiver, chore.Stream, chore.Delivered)
 	case protocol.ChoreRestamp:
-		restamp(w, r.Name, r.ID, r.Stamp)
+		chore := r.Restamp()
+		restamp(w, chore.Receiver, chore.Stream, chore.Horizon)
 	case protocol.ChoreClose:
-		closeStream(w, r.ID, r.Stamp)
+		chore := r.CloseStream()
+		closeStream(w, chore.Stream, chore.Stamp)
 	case protocol.ChoreClosed:
-		w.Remove(ledger.KeyFor(ledger.RecordClosing, r.ID))
+		w.Remove(ledger.KeyFor(ledger.RecordClosing, r.StreamClosed().Stream))
 	}
 	return protocol.Answer{}, nil
 }
 
-// deliver applies a message, unless it was applied before. r.Previous is the number of the message before it, or 0 if all earlier ones are known to be
-// delivered. After an error the message is not applied.
-func deliver(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
-	stream := ledger.KeyFor(ledger.RecordSender, r.ID)
+// deliver applies a message, unless it was applied before. After an error the message is not applied.
+func deliver(c *stage.Context, r *protocol.Deliver) (protocol.Answer, error) {
+	stream := ledger.KeyFor(ledger.RecordSender, r.Stream)
 	last := c.Number(stream)
 	switch horizon := max(c.Number(ledger.CounterHorizon), uint64(c.Terms.Created)); {
 	case last == 0 && r.Stamp <= horizon:
@@ -55,10 +58,10 @@ func deliver(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
 		return protocol.Answer{Status: protocol.StatusGap}, nil
 	case last == 0 && c.Count(ledger.RecordSender) >= maxStreams:
 		return protocol.Answer{}, fmt.Errorf("%d groups send to it: %w", maxStreams, group.ErrOverloaded)
-	case r.Reply != "" && (r.Name == "" || strings.Contains(r.Name, "\x00") || c.Definition == nil):
+	case r.ReplyTo != "" && (r.Sender == "" || strings.Contains(r.Sender, "\x00") || c.Definition == nil):
 		return protocol.Answer{}, protocol.ErrBadRequest
-	case r.Reply != "":
-		if err := roomFor(c.Ledger, r.Name, 2); err != nil {
+	case r.ReplyTo != "":
+		if err := roomFor(c.Ledger, r.Sender, 2); err != nil {
 			return protocol.Answer{}, err
 		}
 	}
@@ -72,15 +75,15 @@ func deliver(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
 	return protocol.Answer{}, nil
 }
 
-func runMessage(c *stage.Context, r *protocol.Request) error {
+func runMessage(c *stage.Context, r *protocol.Deliver) error {
 	if err := c.Refusal(); err != nil {
 		return err
 	}
-	command := stage.Command{Body: r.Body}
-	if r.Reply != "" {
+	command := stage.Command{Body: r.Command}
+	if r.ReplyTo != "" {
 		command.Room = maxMessageCommand
 	}
-	c.Timeline.Receives(r.Name, r.Number)
+	c.Timeline.Receives(r.Sender, r.Number)
 	result, refused, err := c.Run(command)
 	if refused {
 		return err
@@ -88,26 +91,26 @@ func runMessage(c *stage.Context, r *protocol.Request) error {
 	if err != nil && createdFor(c, r) {
 		c.Runner.EndIfBlank() // like an object whose first call fails
 	}
-	if r.Reply != "" {
+	if r.ReplyTo != "" {
 		reply(c, r, result, err)
 	}
 	return nil
 }
 
-func reply(c *stage.Context, r *protocol.Request, result []byte, err error) {
+func reply(c *stage.Context, r *protocol.Deliver, result []byte, err error) {
 	if size := len(result); size > maxMessageCommand && feature.RetryableErrors.In(c.Rules) { // only in a state machine
 		result, err = nil, fmt.Errorf("it has %d bytes, and a reply at most %d: %w", size, maxMessageCommand, group.ErrResultLost)
 	} else if size > maxMessageCommand {
 		result, err = nil, fmt.Errorf("the command was applied, but its result has %d bytes, and a reply at most %d", size, maxMessageCommand)
 	}
 	rules := max(c.Rules, feature.Requests.Since())
-	command := c.Definition.Reply(r.Reply, c.Name, bytes.Clone(r.Body), result, err, int(rules))
-	Enqueue(&c.Writer, c.Timeline, &outbox.Message{To: r.Name, Type: r.Type, Command: command, IsReply: true})
+	command := c.Definition.Reply(r.ReplyTo, c.Name, bytes.Clone(r.Command), result, err, int(rules))
+	Enqueue(&c.Writer, c.Timeline, &outbox.Message{To: r.Sender, Type: r.SenderType, Command: command, IsReply: true})
 }
 
 // createdFor reports whether a message has had its receiver created. It goes by the clocks, which can only make an empty group stay or end.
-func createdFor(c *stage.Context, r *protocol.Request) bool {
-	if c.Definition == nil || !c.Definition.OnDemand() || r.Brief {
+func createdFor(c *stage.Context, r *protocol.Deliver) bool {
+	if c.Definition == nil || !c.Definition.OnDemand() || r.IsReply {
 		return false
 	}
 	return c.Life() > 0 || r.Number <= uint64(c.Terms.Created)

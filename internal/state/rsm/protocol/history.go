@@ -31,11 +31,14 @@ var rewindFormat = typedef.NewFormat[history.Rewind]()
 
 // HistoryRequest returns a RequestHistory. Of r it needs Number, To, At, FireTimers and By, as far as the verb uses them.
 func HistoryRequest(verb HistoryVerb, r history.Rewind) Request {
-	return Request{Kind: RequestHistory, Number: uint64(verb), Body: rewindFormat.Append(nil, r)}
+	return Request{Kind: RequestHistory, number: uint64(verb), Body: rewindFormat.Append(nil, r)}
 }
 
+// Verb returns the verb of a RequestHistory.
+func (r *Request) Verb() HistoryVerb { return HistoryVerb(r.number) }
+
 // NeedsSpace reports whether a RequestHistory must wait while a disk is full.
-func (r *Request) NeedsSpace() bool { return HistoryVerb(r.Number) >= RewindFreeze }
+func (r *Request) NeedsSpace() bool { return r.Verb() >= RewindFreeze }
 
 // Errors of these requests.
 var (
@@ -63,7 +66,7 @@ func VerbOf(it *Item) (verb HistoryVerb, ok bool) {
 		return 0, false
 	}
 	_, r, _ := ReadItem(it.Body)
-	return HistoryVerb(r.Number), true
+	return r.Verb(), true
 }
 
 // Freezes reports whether an item is the first request of a rewind.

@@ -5,7 +5,6 @@ package protocol
 import (
 	"errors"
 
-	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
@@ -39,42 +38,6 @@ type Item struct {
 	Sequence uint64
 	Slots    int
 	Body     []byte
-}
-
-// A Head is the part of a request that tells how to treat it.
-type Head struct {
-	Cut      uint64 // of its Terms
-	OnDemand bool   // likewise
-	Kind     RequestKind
-	Brief    bool
-	ID       ID
-}
-
-// Peek reads only the head of the request in an ItemRequest. A queue is searched often.
-func Peek(it *Item) (h Head) {
-	in := binfmt.Reader{Rest: it.Body}
-	h.Cut = in.Uvarint()
-	for range termsFields - 2 {
-		in.Uvarint()
-	}
-	h.OnDemand = in.Uvarint() != 0
-	if len(in.Rest) >= requestHead {
-		h.Kind, h.Brief, h.ID = RequestKind(in.Rest[0]), in.Rest[1] != 0, ID(in.Rest[2:])
-	}
-	return h
-}
-
-// KindOf returns the kind of the request in an item. That of an ItemCommand is RequestCommand.
-func KindOf(it *Item) RequestKind {
-	if it.Kind != ItemRequest {
-		return RequestCommand
-	}
-	return Peek(it).Kind
-}
-
-// Collects reports whether an item asks for the outcome of a transaction.
-func Collects(it *Item) bool {
-	return it.Kind == ItemRequest && Peek(it).Kind == RequestCollect
 }
 
 // Operations returns the operations that an item runs in the group with a name.

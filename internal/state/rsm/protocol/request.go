@@ -13,6 +13,8 @@ import (
 // An ID names a key, a stream of messages, or a transaction. It stays the same when a group is recovered or restored.
 type ID [16]byte
 
+const idBytes = len(ID{})
+
 // HashOf returns the ID that stands for some bytes.
 func HashOf(b []byte) ID {
 	sum := sha256.Sum256(b)
@@ -22,65 +24,69 @@ func HashOf(b []byte) ID {
 // RequestKind says what a Request asks for. It is stored, so only append to the list.
 type RequestKind uint8
 
-// The kinds, with the fields that each uses. Those that are marked come from package coordinator.
+// The kinds, each with the type that has its fields.
 const (
-	RequestCommand RequestKind = iota // ID of a key or zero, Brief, Name of a token, Number: see GiveUpRequest, Previous: see Edits, Stamp: see IsTentative, Body: a command
-	RequestBegin                      // ID of a key or zero, Brief, Previous: see Keyed, Name of a token, Stamp: see Locks, Body: the steps of a transaction
-	RequestCollect                    // ID of a transaction: its outcome
-	RequestDeliver                    // courier. ID and Stamp of a stream, Name and Type of its sender, Number, Previous, Reply, Brief, Body
-	RequestPrepare                    // courier. ID, Name of the deciding group, Number: an Attempt, Brief, Stamp: see Locks, Body: the steps
-	RequestDecide                     // courier. ID, Number: an Attempt, Body: a Decision
-	RequestResolve                    // courier. ID, Number: the token of the lock to commit, or 0, Body: see Participant.Outcome
-	RequestInquire                    // courier. ID, Name of a participant
-	RequestChores                     // courier. Body: requests of the kinds below, see Chores
-	RequestCancel                     // Name of a receiver, Number of a message or 0 for all
+	RequestCommand RequestKind = iota // Command or GiveUp
+	RequestBegin                      // Begin
+	RequestCollect                    // Collect
+	RequestDeliver                    // Deliver
+	RequestPrepare                    // Prepare or DirectPrepare
+	RequestDecide                     // Decide
+	RequestResolve                    // Resolve
+	RequestInquire                    // Inquire
+	RequestChores                     // see Chores
+	RequestCancel                     // CancelMessages
 
-	ChoreAcknowledge // ID of a stream, Name of its receiver, Number of the last message that was delivered
-	ChoreRestamp     // ID of a stream, Name of its receiver, Stamp: that one's horizon
-	ChoreClose       // ID and Stamp of a stream, at its receiver
-	ChoreClosed      // ID of a stream, at its sender
-	ChoreForget      // ID of a transaction whose participants all know the decision
-	ChoreReported    // Stamp: a group, Number: its life, which the catalog knows
-	RequestWake      // Number: the life that the catalog has given to a dormant group
+	ChoreAcknowledge // Acknowledge
+	ChoreRestamp     // Restamp
+	ChoreClose       // CloseStream
+	ChoreClosed      // StreamClosed
+	ChoreForget      // Forget
+	ChoreReported    // LifeReported
+	RequestWake      // Wake
 
-	RequestCancelTimers // Name of an operation, and Body: a key, or Brief: those that wait. In a state machine it needs feature.HeldTimers
-	RequestFallBack     // courier. ID, Name of the first participant that the parallel attempt has not locked
-	RequestRelease      // courier. ID, Number: the Attempt whose lock is dropped
-	RequestSkipItem     // Name of a consumer, Number and Stamp: the position of an item. It needs feature.NamedStreams
+	RequestCancelTimers // CancelTimers
+	RequestFallBack     // FallBack
+	RequestRelease      // Release
+	RequestSkipItem     // SkipItem
 
-	RequestDirect  // as RequestBegin, with Reply: the first group by name, Type: see Alone, Number: how many ns the caller waits, or 0. It is in no entry
-	RequestVoted   // courier. See transaction.Direct.Voted
-	RequestDecline // Number: the Status to answer, Name: its Body
-	RequestHistory // see HistoryRequest. It needs feature.History
-	RequestIndex   // Body: a globalindex.Inquiry, Brief: it is a probe. It needs feature.GlobalIndexes
+	RequestDirect  // DirectBegin
+	RequestVoted   // Voted
+	RequestDecline // Decline
+	RequestHistory // see HistoryRequest
+	RequestIndex   // AskIndex
 	requestKinds
 )
 
-// A Request is the part of an ItemRequest that comes from the caller.
+// A Request is the part of an ItemRequest that comes from the caller. It is an envelope for a value such as a Prepare:
+// the sender packs the value with its Request method, and the receiver checks Kind and unpacks the value with the
+// method that is named after its type. Unlike an interface, the envelope needs no allocation.
 //
 //	request = kind(1) brief(1) id(16) cut number previous stamp name type reply body(rest)
 //
 // Numbers are uvarints, and strings have their length before them.
 type Request struct {
 	Kind RequestKind
-	// Brief marks a key that only covers the retries of one call. On a message it marks a reply, which never begins a group anew.
-	// A prepare with it does not wait for the lock.
-	Brief                   bool
-	ID                      ID
-	Cut                     uint64 // the newest one that the sending node knows
-	Number, Previous, Stamp uint64
-	Name, Type, Reply       string
-	Body                    []byte
+
+	// All kinds share these slots of the encoding. Only this package knows what each kind keeps in them.
+	brief                   bool
+	id                      ID
+	number, previous, stamp uint64
+	name, typ, reply        string
+
+	Cut  uint64 // the newest one that the sending node knows
+	Body []byte // the payload, which is a command if RunsCommand is true, and steps if Locks is true
 }
 
 // Encode returns the request as it travels to the leader.
 func (r *Request) Encode() []byte {
-	b := append(make([]byte, 0, 64+len(r.Name)+len(r.Type)+len(r.Reply)+len(r.Body)), byte(r.Kind), binfmt.ByteOf(r.Brief))
-	b = binfmt.AppendNumbers(append(b, r.ID[:]...), r.Cut, r.Number, r.Previous, r.Stamp)
-	return append(binfmt.AppendStrings(b, r.Name, r.Type, r.Reply), r.Body...)
+	b := make([]byte, 0, 64+len(r.name)+len(r.typ)+len(r.reply)+len(r.Body))
+	b = append(b, byte(r.Kind), binfmt.ByteOf(r.brief))
+	b = binfmt.AppendNumbers(append(b, r.id[:]...), r.Cut, r.number, r.previous, r.stamp)
+	return append(binfmt.AppendStrings(b, r.name, r.typ, r.reply), r.Body...)
 }
 
-const requestHead = 2 + len(ID{})
+const requestHead = 2 + idBytes
 
 // ErrBadRequest is the answer to a request that cannot be read.
 var ErrBadRequest = fmt.Errorf("a request cannot be read: run the same release on all nodes: %w", binfmt.ErrMalformed)
@@ -92,8 +98,9 @@ func DecodeRequest(b []byte) (Request, error) {
 	}
 	in := binfmt.Reader{Rest: b[requestHead:]}
 	r := Request{
-		Kind: RequestKind(b[0]), Brief: b[1] != 0, ID: ID(b[2:]), Cut: in.Uvarint(), Number: in.Uvarint(), Previous: in.Uvarint(), Stamp: in.Uvarint(),
-		Name: in.Text(), Type: in.Text(), Reply: in.Text(),
+		Kind: RequestKind(b[0]), brief: b[1] != 0, id: ID(b[2:]),
+		Cut: in.Uvarint(), number: in.Uvarint(), previous: in.Uvarint(), stamp: in.Uvarint(),
+		name: in.Text(), typ: in.Text(), reply: in.Text(),
 	}
 	if r.Body = in.Rest; in.Failed {
 		return Request{}, ErrBadRequest
@@ -104,10 +111,35 @@ func DecodeRequest(b []byte) (Request, error) {
 // RunsCommand reports whether the body is a command.
 func (r *Request) RunsCommand() bool { return r.Kind == RequestCommand || r.Kind == RequestDeliver }
 
-// Locks reports whether the request runs steps, and so needs the lock of an object. Its Stamp is then the fleet's time at which its sender gives up,
-// or 0. Only the leader's queue looks at that: the time of a group can be ahead for long.
+// Locks reports whether the request runs steps, and so needs the lock of an object.
 func (r *Request) Locks() bool {
 	return r.Kind == RequestBegin || r.Kind == RequestPrepare || r.Kind == RequestDirect || r.Kind == RequestVoted
+}
+
+// Expires returns the fleet's time at which the sender stops waiting for the lock, in ns since 1970, or 0. Only the
+// leader checks it, before the evaluation, because the time of a group can be ahead for long.
+func (r *Request) Expires() int64 {
+	if !r.Locks() {
+		return 0
+	}
+	return int64(r.stamp)
+}
+
+// SetTimeout says how long after now the sender stops waiting for the lock. It ignores a request that needs no lock.
+func (r *Request) SetTimeout(now time.Time, left time.Duration) {
+	if r.Locks() {
+		r.stamp = uint64(now.Add(left).UnixNano())
+	}
+	if r.Kind == RequestDirect {
+		r.number = uint64(max(left, 0))
+	}
+}
+
+// SetToken sets the Token of a Begin or DirectBegin. It ignores other requests.
+func (r *Request) SetToken(name string) {
+	if r.Begins() {
+		r.name = name
+	}
 }
 
 // IsChore reports whether the request travels only inside a RequestChores.

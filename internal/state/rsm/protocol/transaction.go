@@ -19,7 +19,7 @@ const (
 	Parallel
 	// Direct marks the prepare of a direct transaction. Its lock is a Parallel one if the prepare does not wait, and otherwise an Ordered one.
 	Direct
-	// Hold marks a prepare that has no steps, and asks for a hold. Its lock is an Ordered one whose ID IsHold. A resolve of that ID is Brief if the hold has expired.
+	// Hold marks a prepare that has no steps, and asks for a hold. Its lock is an Ordered one whose ID IsHold.
 	Hold
 )
 
@@ -34,12 +34,16 @@ func ReadHold(b []byte) (ID, bool) {
 	return ID(b), ID(b).IsHold()
 }
 
-// TakesOver reports whether a begin or a prepare takes the place of a hold. Its Reply then has the ID.
+// A HoldRef names the hold whose place a request takes. It has the bytes of the ID as the caller gave them. Any other
+// bytes, or none, match no hold.
+type HoldRef string
+
+// TakesOver reports whether a begin or a prepare takes the place of a hold.
 func (r *Request) TakesOver(holder ID) bool {
-	if r.ID.IsHold() && (holder[0]&typedef.RenewedHold != 0 || r.ID[0]&typedef.RenewedHold == 0) {
+	if r.id.IsHold() && (holder[0]&typedef.RenewedHold != 0 || r.id[0]&typedef.RenewedHold == 0) {
 		return false // it passes the queue, so a hold is renewed only once
 	}
-	return holder.IsHold() && r.Reply == string(holder[:])
+	return holder.IsHold() && r.reply == string(holder[:])
 }
 
 // StatusResult returns an encoded answer that promises nothing, so that a leader can give it without an entry: StatusBusy for an item that Conflicts,
@@ -48,12 +52,6 @@ func StatusResult(s Status) []byte { return binfmt.AppendNumbers([]byte{resultOK
 
 // DirectID returns the ID of a direct transaction, for numbers that no other one has.
 func DirectID(unique ...uint64) ID { return HashOf(binfmt.AppendNumbers([]byte("direct"), unique...)) }
-
-// Decline returns the request that takes the place of a RequestDirect for which nothing is done. The caller gets the status, and the name of
-// the group that is the cause, which may be empty.
-func Decline(status Status, cause string) Request {
-	return Request{Kind: RequestDecline, Number: uint64(status), Name: cause}
-}
 
 // Refusal returns the result that a leader gives without an entry, if it has dropped so many copies of a RequestDirect. It proves that nothing was
 // done only to a caller that has sent no other copy.
@@ -72,34 +70,25 @@ func RefusedCopies(result []byte) int {
 
 // PreparesDirect reports whether the request is the prepare of a direct transaction.
 func (r *Request) PreparesDirect() bool {
-	return r.Kind == RequestPrepare && Attempt(r.Number) == Direct
+	return r.Kind == RequestPrepare && Attempt(r.number) == Direct
 }
-
-// The flags in the Previous of a direct prepare.
-const (
-	PrepareHoldsOthers = 1 << iota
-	PrepareInSeries
-)
-
-// Alone is the Type of a RequestDirect that must not lock its participant together with other transactions.
-const Alone = "\x00alone"
 
 // HoldsOthers reports whether the transaction of a prepare already keeps others away from some group.
 func (r *Request) HoldsOthers() bool {
-	return r.Kind == RequestPrepare && (!r.PreparesDirect() || r.Previous&PrepareHoldsOthers != 0)
+	return r.Kind == RequestPrepare && (!r.PreparesDirect() || r.previous&prepareHoldsOthers != 0)
 }
 
 // SeriesOf returns the coordinator of a prepare that can lock its group together with others of that coordinator, and otherwise "".
 func (r *Request) SeriesOf() string {
-	if r.PreparesDirect() && !r.Brief && r.Previous&PrepareInSeries != 0 {
-		return r.Name
+	if r.PreparesDirect() && !r.brief && r.previous&prepareInSeries != 0 {
+		return r.name
 	}
 	return ""
 }
 
 // TakesHold reports whether a request asks for a hold.
-func (r *Request) TakesHold() bool { return r.Kind == RequestPrepare && r.Number == uint64(Hold) }
+func (r *Request) TakesHold() bool { return r.Kind == RequestPrepare && r.number == uint64(Hold) }
 
 // RenewsHold reports whether a request asks for more time for a hold. The leader answers it without an entry:
 // StatusDone, StatusPending if it is the last renewal, or StatusBusy if the hold has ended.
-func (r *Request) RenewsHold() bool { return r.TakesHold() && r.Reply == string(r.ID[:]) }
+func (r *Request) RenewsHold() bool { return r.TakesHold() && r.reply == string(r.id[:]) }

@@ -27,14 +27,14 @@ type Machine interface {
 // Serve implements stage.Server.
 func (s *Server) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
 	if r.Kind == protocol.RequestCancelTimers {
-		return protocol.Answer{Number: s.cancelTimers(c, r)}, nil
+		return protocol.Answer{Number: s.cancelTimers(c, r.CancelTimers())}, nil
 	}
-	return protocol.Answer{Body: protocol.EncodeResult(nil, nil, s.giveUp(c, r))}, nil
+	return protocol.Answer{Body: protocol.EncodeResult(nil, nil, s.giveUp(c, r.GiveUp()))}, nil
 }
 
 // giveUp removes the effect first, since the command may start another with the same key. It returns the error of the command.
-func (s *Server) giveUp(c *stage.Context, r *protocol.Request) error {
-	effect, command := s.Effects.Get(r.Number), stage.Command{Body: r.Body}
+func (s *Server) giveUp(c *stage.Context, r protocol.GiveUp) error {
+	effect, command := s.Effects.Get(r.Effect), stage.Command{Body: r.Command}
 	if effect == nil || effect.Position() <= s.Effects.Detached {
 		return nil
 	}
@@ -54,25 +54,25 @@ func (s *Server) giveUp(c *stage.Context, r *protocol.Request) error {
 }
 
 // cancelTimers returns how many it has removed.
-func (s *Server) cancelTimers(c *stage.Context, r *protocol.Request) uint64 {
+func (s *Server) cancelTimers(c *stage.Context, r protocol.CancelTimers) uint64 {
 	var keys []string
-	if r.Brief {
+	if r.Waiting {
 		for t := range s.Timers.Waiting() {
-			if t.Operation != r.Name {
+			if t.Operation != r.Operation {
 				continue
 			}
 			if keys = append(keys, t.Key); len(keys) == MostCanceledTimers {
 				break
 			}
 		}
-	} else if s.Timers.Get(r.Name, string(r.Body)) != nil {
-		keys = []string{string(r.Body)}
+	} else if s.Timers.Get(r.Operation, string(r.Key)) != nil {
+		keys = []string{string(r.Key)}
 	}
 	for _, key := range keys {
 		if c.IsObject {
-			s.Draft.CancelTimer(r.Name, key)
+			s.Draft.CancelTimer(r.Operation, key)
 		} else {
-			s.Machine.CancelTimer(r.Name, key)
+			s.Machine.CancelTimer(r.Operation, key)
 		}
 	}
 	// The request passes locks, so it has no place in the history. A rewind undoes it only with another change of the timer.

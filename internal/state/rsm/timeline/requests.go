@@ -19,7 +19,7 @@ var pending = protocol.Answer{Status: protocol.StatusPending}
 // Serve serves a RequestHistory. No transaction holds the object, see transaction.Passes.
 func (s *Stage) Serve(c *stage.Context, request *protocol.Request) (protocol.Answer, error) {
 	r, err := request.Rewind()
-	verb, h := protocol.HistoryVerb(request.Number), s.recorder
+	verb, h := request.Verb(), s.recorder
 	switch {
 	case err != nil || !c.IsObject: // no leader proposes this for a state machine
 		return protocol.Answer{}, protocol.ErrBadRequest

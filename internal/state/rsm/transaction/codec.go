@@ -93,7 +93,9 @@ func (d Decision) Request(id protocol.ID) protocol.Request {
 	}
 	outcome := typedef.OutcomeFormat.Append(make([]byte, 0, 64), d.Outcome)
 	body := binfmt.AppendBytes(binfmt.AppendBytes(make([]byte, 0, 64+len(outcome)+len(forget)), outcome), forget)
-	return protocol.Request{Kind: protocol.RequestDecide, ID: id, Number: uint64(d.Attempt), Body: appendParticipants(body, d.Participants)}
+	return protocol.Decide{
+		Transaction: id, Attempt: d.Attempt, Decision: appendParticipants(body, d.Participants),
+	}.Request()
 }
 
 func decodeDecision(b []byte) (d Decision, ok bool) {

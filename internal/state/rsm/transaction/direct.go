@@ -26,13 +26,11 @@ var declined = protocol.Answer{Status: protocol.StatusDeclined}
 func (c *call) knowsDirect() bool { return c.IsObject && feature.DirectTransactions.In(c.Rules) }
 
 // claimKey is keys.Claim.Take for a direct transaction. It returns false if the key is known or has no room: a RequestBegin tells the caller which it is.
-func (c *call) claimKey(l *Lock, r *protocol.Request) bool {
-	if r.ID == (protocol.ID{}) {
+func (c *call) claimKey(l *Lock, key protocol.Key, steps []byte) bool {
+	if key.ID == (protocol.ID{}) {
 		return true
 	}
-	first, err := l.Take(c.Context, &protocol.Request{
-		Kind: protocol.RequestBegin, ID: r.ID, Brief: r.Brief, Previous: r.Previous,
-	}, protocol.HashOf(r.Body))
+	first, err := l.Take(c.Context, key, protocol.HashOf(steps))
 	return first == nil && err == nil
 }
 
@@ -44,25 +42,25 @@ func stepsFor(all typedef.Steps, name, token string) (own typedef.Steps, positio
 }
 
 // prepareDirect locks a participant. The answer has the token, and the outcome of its steps.
-func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
-	all, err := typedef.StepsFormat.Borrow(r.Body)
-	own, _ := stepsFor(all, c.Name, r.Type)
-	if err != nil || len(own) == 0 || r.Name == "" || r.ID == (protocol.ID{}) {
+func (c *call) prepareDirect(r *protocol.DirectPrepare) (protocol.Answer, error) {
+	all, err := typedef.StepsFormat.Borrow(r.Steps)
+	own, _ := stepsFor(all, c.Name, r.Token)
+	if err != nil || len(own) == 0 || r.Coordinator == "" || r.Transaction == (protocol.ID{}) {
 		return protocol.Answer{}, protocol.ErrBadRequest
 	}
 	if !c.knowsDirect() {
 		return declined, nil
 	}
-	if l, again := LockOf(c.Ledger, r.ID); again {
-		return c.prepareAgain(&l, !r.Brief), nil
-	} else if r.Brief && c.Locked() {
+	if l, again := LockOf(c.Ledger, r.Transaction); again {
+		return c.prepareAgain(&l, !r.NoWait), nil
+	} else if r.NoWait && c.Locked() {
 		return protocol.Answer{Status: protocol.StatusBusy}, nil
 	}
-	l := Lock{ID: r.ID, Coordinator: r.Name}
-	if r.Brief {
+	l := Lock{ID: r.Transaction, Coordinator: r.Coordinator}
+	if r.NoWait {
 		l.Attempt = protocol.Parallel
 	}
-	if !c.claimKey(&l, keyIn(r)) {
+	if !c.claimKey(&l, r.Key, r.Steps) {
 		return declined, nil
 	}
 	if err := c.Refusal(); err != nil {
@@ -75,7 +73,7 @@ func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
 	outcome := c.hold(&l, own)
 	if outcome.Failed {
 		l.Change, l.Requests = nil, nil
-		if r.Brief { // see prepareAgain
+		if r.NoWait { // see prepareAgain
 			l.Failed, l.Results = true, [][]byte{outcomeAnswer(outcome).Body}
 		}
 		c.lock(&l)
@@ -132,16 +130,15 @@ func noPeers(func(string) bool) {}
 
 // decideDirect serves a RequestVoted. The answer has the outcome, and the token of the first vote.
 func (c *call) decideDirect(r *protocol.Request) (protocol.Answer, error) {
-	const idBytes = len(protocol.ID{})
-	ids := []byte(r.Type)
-	if len(ids) == 0 || len(ids)%idBytes != 0 {
+	v, ok := r.Voted()
+	if !ok {
 		return protocol.Answer{}, protocol.ErrBadRequest
 	}
 	if !c.knowsDirect() || c.Action == lifecycle.Decline {
 		return declined, nil
 	}
-	d, readable := NewDirect(r, protocol.ID(ids), c.Name)
-	votes := d.votesIn(r.Reply)
+	d, readable := NewDirect(&v.Begin, v.Transaction, c.Name)
+	votes := d.votesIn(v.Votes)
 	t, complete := d.count(votes)
 	if !readable || !complete {
 		return protocol.Answer{}, protocol.ErrBadRequest
@@ -157,11 +154,11 @@ func (c *call) decideDirect(r *protocol.Request) (protocol.Answer, error) {
 		t.Time = 0
 	}
 	var l Lock
-	if d.keepsKey(c.Name) && !c.claimKey(&l, r) {
+	if d.keepsKey(c.Name) && !c.claimKey(&l, v.Begin.Key, v.Begin.Steps) {
 		return declined, nil
 	}
-	for known := range slices.Chunk(ids[idBytes:], idBytes) {
-		c.Remove(ledger.KeyFor(ledger.RecordDecision, protocol.ID(known)))
+	for known := range r.Forgotten() {
+		c.Remove(ledger.KeyFor(ledger.RecordDecision, known))
 	}
 	outcome := t.Outcome
 	if !t.Failed || c.Name < t.failedIn {
@@ -178,7 +175,7 @@ func (c *call) decideDirect(r *protocol.Request) (protocol.Answer, error) {
 
 // runOwnSteps runs the coordinator's steps, and commits them unless one of them or a participant has failed.
 func (c *call) runOwnSteps(l *Lock, d *Direct, voted typedef.Outcome) typedef.Outcome {
-	own, positions := stepsFor(d.Steps, c.Name, d.request.Name)
+	own, positions := stepsFor(d.Steps, c.Name, d.Begin.Token)
 	c.groups = d.Names
 	ran := c.rehearse(l, own, true)
 	if ran.Failed {

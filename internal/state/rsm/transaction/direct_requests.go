@@ -1,7 +1,6 @@
 package transaction
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
@@ -14,15 +13,14 @@ type Direct struct {
 	ID          protocol.ID
 	Coordinator string
 	Steps       typedef.Steps
-	Names       []string // of all groups, sorted
-
-	request *protocol.Request
+	Names       []string             // of all groups, sorted
+	Begin       protocol.DirectBegin // the caller's request
 }
 
 // NewDirect reads a RequestDirect. It returns false unless that has steps for the coordinator and for another group.
-func NewDirect(r *protocol.Request, id protocol.ID, coordinator string) (Direct, bool) {
-	steps, err := typedef.StepsFormat.Borrow(r.Body)
-	d := Direct{ID: id, Coordinator: coordinator, Steps: steps, Names: steps.Groups(), request: r}
+func NewDirect(r *protocol.DirectBegin, id protocol.ID, coordinator string) (Direct, bool) {
+	steps, err := typedef.StepsFormat.Borrow(r.Steps)
+	d := Direct{ID: id, Coordinator: coordinator, Steps: steps, Names: steps.Groups(), Begin: *r}
 	return d, err == nil && steps.Check() == nil && len(d.Names) > 1 && slices.Contains(d.Names, coordinator)
 }
 
@@ -35,64 +33,38 @@ type Vote struct {
 
 // keepsKey reports whether a group stores the caller's key.
 func (d *Direct) keepsKey(name string) bool {
-	return d.request.ID != protocol.ID{} && name == d.Names[0]
+	return d.Begin.Key.ID != protocol.ID{} && name == d.Names[0]
 }
 
-// Prepare returns the prepare for a participant. Its Type is the name of the caller's token, and its Previous has the flags in
-// package protocol. A participant that keeps the key gets all steps, which the key's fingerprint covers, and this as the Reply:
-//
-//	key = ID(16) Brief(1) Previous(8)
+// Prepare returns the prepare for a participant. A participant that keeps the key gets all steps, which the key's
+// fingerprint covers.
 func (d *Direct) Prepare(name string, waits, holdsOthers bool) protocol.Request {
-	r := d.request
-	prepare := protocol.Request{
-		Kind: protocol.RequestPrepare, ID: d.ID, Name: d.Coordinator, Number: uint64(protocol.Direct), Type: r.Name, Body: r.Body,
-		Brief: !waits,
-	}
-	if holdsOthers {
-		prepare.Previous |= protocol.PrepareHoldsOthers
-	}
-	if len(d.Names) == 2 && r.Type != protocol.Alone {
-		prepare.Previous |= protocol.PrepareInSeries
+	prepare := protocol.DirectPrepare{
+		Transaction: d.ID, Coordinator: d.Coordinator, Token: d.Begin.Token, Steps: d.Begin.Steps,
+		NoWait: !waits, HoldsOthers: holdsOthers, InSeries: len(d.Names) == 2 && !d.Begin.Alone,
 	}
 	if d.keepsKey(name) {
-		prepare.Reply = string(binary.BigEndian.AppendUint64(append(r.ID[:], binfmt.ByteOf(r.Brief)), r.Previous))
+		prepare.Key = d.Begin.Key
 	} else if len(d.Names) > 2 {
 		own, _ := d.Steps.For(name, d.Names)
-		prepare.Body = typedef.StepsFormat.Append(nil, own)
+		prepare.Steps = typedef.StepsFormat.Append(nil, own)
 	}
-	return prepare
-}
-
-// keyIn returns the caller's request as far as the key in a prepare needs it. Its ID is zero if the prepare has no key.
-func keyIn(prepare *protocol.Request) *protocol.Request {
-	const idBytes = len(protocol.ID{})
-	r, key := &protocol.Request{Body: prepare.Body}, []byte(prepare.Reply)
-	if len(key) == idBytes+1+8 {
-		r.ID, r.Brief, r.Previous = protocol.ID(key), key[idBytes] != 0, binary.BigEndian.Uint64(key[idBytes+1:])
-	}
-	return r
+	return prepare.Request()
 }
 
 // Voted returns the request that decides. The votes are those of all participants by name, or of those up to the first one whose steps have failed.
-//
-// Its Reply has the votes. Its Type has the ID of the transaction, and then those of earlier decisions that all participants know.
+// forget lists earlier decisions that all participants know.
 func (d *Direct) Voted(votes []Vote, forget []protocol.ID) protocol.Request {
-	ids := append(make([]byte, 0, len(d.ID)*(1+len(forget))), d.ID[:]...)
-	for _, known := range forget {
-		ids = append(ids, known[:]...)
-	}
 	encoded := make([]byte, 0, 128)
 	for _, v := range votes {
 		encoded = binfmt.AppendBytes(binfmt.AppendNumbers(encoded, v.Token), v.Outcome)
 	}
-	voted := *d.request
-	voted.Kind, voted.Type, voted.Reply = protocol.RequestVoted, string(ids), string(encoded)
-	return voted
+	return protocol.Voted{Transaction: d.ID, Begin: d.Begin, Votes: string(encoded)}.Request(forget...)
 }
 
-// votesIn reads the Reply of a RequestVoted. It returns nil if that is malformed.
-func (d *Direct) votesIn(reply string) (votes []Vote) {
-	in := binfmt.Reader{Rest: []byte(reply)}
+// votesIn reads the Votes of a protocol.Voted. It returns nil if they are malformed.
+func (d *Direct) votesIn(encoded string) (votes []Vote) {
+	in := binfmt.Reader{Rest: []byte(encoded)}
 	for _, name := range d.Names {
 		if name != d.Coordinator && len(in.Rest) > 0 {
 			votes = append(votes, Vote{name, in.Uvarint(), in.Next()})

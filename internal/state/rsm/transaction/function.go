@@ -89,15 +89,6 @@ func (c *call) takeOver(r *protocol.Request) {
 	}
 }
 
-// takesOver is protocol.Request.TakesOver for an item.
-func takesOver(it *protocol.Item, holder protocol.ID) bool {
-	if !holder.IsHold() {
-		return false
-	}
-	_, r, _ := protocol.ReadItem(it.Body)
-	return r.TakesOver(holder)
-}
-
 // ConfirmsFacts reports whether the lock of a coordinator relies on absent objects or on the keys of other objects.
 // Such a transaction takes effect when these are confirmed, which is before its decision. So nobody may read its
 // coordinator meanwhile.
@@ -116,8 +107,9 @@ func StopsTime(l *ledger.Ledger, items []protocol.Item) bool {
 	}
 	for i := range items {
 		it := &items[i]
+		head := protocol.Peek(it)
 		if it.Kind == protocol.ItemRequest &&
-			(protocol.KindOf(it) == protocol.RequestDecide || Resolves(it) == holder || takesOver(it, holder)) {
+			(head.Kind == protocol.RequestDecide || head.Resolves() == holder || head.TakesOver(it, holder)) {
 			return false
 		}
 	}

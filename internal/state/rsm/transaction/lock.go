@@ -64,7 +64,7 @@ func (p Participant) MustHear() bool { return p.Token != 0 || len(p.Outcome) > 0
 
 // Resolve returns the request that tells the participant the decision.
 func (p Participant) Resolve(id protocol.ID) protocol.Request {
-	return protocol.Request{Kind: protocol.RequestResolve, ID: id, Number: p.Token, Body: p.Outcome}
+	return protocol.Resolve{Transaction: id, LockToken: p.Token, Outcome: p.Outcome}.Request()
 }
 
 // Failure returns the outcome of a transaction that fails at a step.

@@ -20,19 +20,19 @@ func outcomeAnswer(o typedef.Outcome) protocol.Answer {
 }
 
 // begin locks the coordinator. The answer has the outcome, or else the transaction's ID for a RequestCollect.
-func (c *call) begin(r *protocol.Request) (protocol.Answer, error) {
-	steps, err := typedef.StepsFormat.Decode(r.Body)
+func (c *call) begin(r *protocol.Begin) (protocol.Answer, error) {
+	steps, err := typedef.StepsFormat.Decode(r.Steps)
 	c.groups = steps.Groups()
 	if err != nil || steps.Check() != nil || c.groups[0] != c.Name {
 		return protocol.Answer{}, protocol.ErrBadRequest
 	}
 	l := Lock{Steps: withToken(steps, r)}
-	if r.ID != (protocol.ID{}) {
-		hash := protocol.HashOf(r.Body)
+	if r.Key.ID != (protocol.ID{}) {
+		hash := protocol.HashOf(r.Steps)
 		if listed := standIn(steps); listed != nil {
 			hash = protocol.ID(listed.Seen)
 		}
-		if first, err := l.Take(c.Context, r, hash); err != nil || first != nil {
+		if first, err := l.Take(c.Context, r.Key, hash); err != nil || first != nil {
 			return protocol.Answer{Body: first}, err
 		}
 	}
@@ -76,25 +76,25 @@ func isAnswered(o typedef.Outcome) bool {
 }
 
 // prepare locks a participant. The answer has the token, and the outcome of its steps.
-func (c *call) prepare(r *protocol.Request) (protocol.Answer, error) {
-	l, again := LockOf(c.Ledger, r.ID)
-	outcome, attempt := typedef.Outcome{Results: l.Results}, protocol.Attempt(r.Number)
+func (c *call) prepare(r *protocol.Prepare) (protocol.Answer, error) {
+	l, again := LockOf(c.Ledger, r.Transaction)
+	outcome, attempt := typedef.Outcome{Results: l.Results}, r.Attempt
 	switch {
 	case again && l.Attempt == protocol.Parallel && attempt == protocol.Ordered: // from now on, a late release must not drop it
 		l.Attempt = protocol.Ordered
 		c.Set(ledger.LockKey, l.encode())
 	case again:
-	case r.Brief && c.Locked(), attempt == protocol.Parallel && c.IsObject: // a leader of release 5 asks, and falls back
+	case r.NoWait && c.Locked(), attempt == protocol.Parallel && c.IsObject: // a leader of release 5 asks, and falls back
 		return protocol.Answer{Status: protocol.StatusBusy}, nil
 	default:
-		steps, err := typedef.StepsFormat.Decode(r.Body)
-		if err != nil || len(steps) == 0 || r.Name == "" || r.ID == (protocol.ID{}) {
+		steps, err := typedef.StepsFormat.Decode(r.Steps)
+		if err != nil || len(steps) == 0 || r.Coordinator == "" || r.Transaction == (protocol.ID{}) {
 			return protocol.Answer{}, protocol.ErrBadRequest
 		}
 		if err := c.Refusal(); err != nil && c.IsObject {
 			return protocol.Answer{}, err
 		}
-		l, c.groups = Lock{ID: r.ID, Coordinator: r.Name}, steps[0].Groups
+		l, c.groups = Lock{ID: r.Transaction, Coordinator: r.Coordinator}, steps[0].Groups
 		outcome = c.hold(&l, steps)
 	}
 	return voteOf(&l, outcome), nil

@@ -28,8 +28,8 @@ var successorPrefix = ledger.KeyOf(ledger.RecordSuccessor, "")
 type series []Lock
 
 // takes reports whether an item is a prepare that can be the next one of the series.
-func (s series) takes(it *protocol.Item, l *ledger.Ledger) bool {
-	if len(s) == 0 || len(s) == MaxSeries || protocol.KindOf(it) != protocol.RequestPrepare {
+func (s series) takes(it *protocol.Item, head protocol.Head, l *ledger.Ledger) bool {
+	if len(s) == 0 || len(s) == MaxSeries || head.Kind != protocol.RequestPrepare {
 		return false
 	}
 	terms, r, err := protocol.ReadItem(it.Body)
@@ -37,16 +37,18 @@ func (s series) takes(it *protocol.Item, l *ledger.Ledger) bool {
 		return false
 	}
 	// The keys of the series are not in the ledger yet, so it must not have one twice, or more than there is room for.
-	key := keyIn(&r)
+	key := r.DirectPrepare().Key
 	if key.ID != (protocol.ID{}) && !key.Brief && l.Count(ledger.RecordKey)+len(s) >= terms.MaxKeys {
 		return false
 	}
-	return !slices.ContainsFunc(s, func(earlier Lock) bool { return earlier.ID == r.ID || bytes.HasPrefix(earlier.Key, key.ID[:]) })
+	return !slices.ContainsFunc(s, func(earlier Lock) bool {
+		return earlier.ID == head.Transaction() || bytes.HasPrefix(earlier.Key, key.ID[:])
+	})
 }
 
 // extend is called after each direct prepare that has taken a lock. open says that its steps have succeeded, and have not ended the object.
-func (c *call) extend(l *Lock, r *protocol.Request, open bool) {
-	if open && r.SeriesOf() != "" && c.Action == lifecycle.Serve {
+func (c *call) extend(l *Lock, r *protocol.DirectPrepare, open bool) {
+	if open && r.InSeries && !r.NoWait && c.Action == lifecycle.Serve {
 		c.stage.series = append(c.stage.series, *l)
 	} else {
 		c.stage.series = nil
@@ -144,14 +146,4 @@ func withSuccessors(l *ledger.Ledger, holder Lock, held bool) iter.Seq[Lock] {
 			}
 		}
 	}
-}
-
-// Resolves returns the transaction that an item ends in a participant, or zero.
-func Resolves(it *protocol.Item) protocol.ID {
-	if it.Kind == protocol.ItemRequest {
-		if r := protocol.Peek(it); r.Kind == protocol.RequestResolve {
-			return r.ID
-		}
-	}
-	return protocol.ID{}
 }

@@ -42,11 +42,12 @@ func (s *Stage) Begin([]protocol.Item) {
 // Admits implements stage.Stage.
 func (s *Stage) Admits(it *protocol.Item, _ lifecycle.Action) bool {
 	if l := s.Draft.State.Ledger; l.Locked() {
+		head := protocol.Peek(it)
 		var successors []protocol.ID
-		if protocol.KindOf(it) == protocol.RequestResolve { // no other item depends on them
+		if head.Kind == protocol.RequestResolve { // no other item depends on them
 			successors = Successors(l)
 		}
-		return s.series.takes(it, l) || Passes(it, l.Holder(), successors)
+		return s.series.takes(it, head, l) || Passes(it, head, l.Holder(), successors)
 	}
 	if !s.staysFree {
 		return true
@@ -59,36 +60,32 @@ func (s *Stage) Admits(it *protocol.Item, _ lifecycle.Action) bool {
 func (s *Stage) Finish() error { return s.broken }
 
 // Passes reports whether an item can be evaluated while a transaction holds the object. All others wait in their order.
-func Passes(it *protocol.Item, holder protocol.ID, successors []protocol.ID) bool {
+func Passes(it *protocol.Item, head protocol.Head, holder protocol.ID, successors []protocol.ID) bool {
 	switch it.Kind {
 	case protocol.ItemCommand, protocol.ItemTime, protocol.ItemEndUnused:
 		return false
 	case protocol.ItemRequest:
-		switch r := protocol.Peek(it); r.Kind {
+		switch head.Kind {
 		case protocol.RequestBegin:
-			return takesOver(it, holder)
+			return head.TakesOver(it, holder)
 		case protocol.RequestCommand, protocol.RequestDeliver, protocol.RequestSkipItem, protocol.RequestDirect, protocol.RequestVoted, protocol.RequestHistory:
 			return false
 		case protocol.RequestIndex:
-			return r.Brief
+			return head.IsProbe()
 		case protocol.RequestCollect:
-			return r.ID != holder
+			return head.Transaction() != holder
 		case protocol.RequestPrepare:
-			return r.ID == holder || r.Brief || takesOver(it, holder)
+			return head.Transaction() == holder || head.NoWait() || head.TakesOver(it, holder)
 		case protocol.RequestResolve:
-			return !slices.Contains(successors, r.ID)
+			return !slices.Contains(successors, head.Transaction())
 		}
 	}
 	return true
 }
 
 // Conflicts reports whether an item is a prepare that does not wait, of another transaction than the holder.
-func Conflicts(it *protocol.Item, holder protocol.ID) bool {
-	if it.Kind != protocol.ItemRequest {
-		return false
-	}
-	r := protocol.Peek(it)
-	return r.Kind == protocol.RequestPrepare && r.Brief && r.ID != holder && !takesOver(it, holder)
+func Conflicts(it *protocol.Item, head protocol.Head, holder protocol.ID) bool {
+	return head.NoWait() && head.Transaction() != holder && !head.TakesOver(it, holder)
 }
 
 // A call is one request that the stage serves.
@@ -109,49 +106,58 @@ func (s *Stage) Serve(context *stage.Context, r *protocol.Request) (protocol.Ans
 	switch c := (&call{Context: context, stage: s}); r.Kind {
 	case protocol.RequestBegin:
 		c.takeOver(r)
-		return c.begin(r)
+		return c.begin(new(r.Begin()))
 	case protocol.RequestCollect:
-		return c.collect(r.ID)
+		return c.collect(r.Collect().Transaction)
 	case protocol.RequestPrepare:
 		if r.PreparesDirect() {
-			return c.prepareDirect(r)
+			return c.prepareDirect(new(r.DirectPrepare()))
 		}
-		if c.takeOver(r); protocol.Attempt(r.Number) == protocol.Hold && r.ID.IsHold() {
-			return c.takeHold(r.ID)
+		c.takeOver(r)
+		p := r.Prepare()
+		if p.Attempt == protocol.Hold && p.Transaction.IsHold() {
+			return c.takeHold(p.Transaction)
 		}
-		return c.prepare(r)
+		return c.prepare(&p)
 	case protocol.RequestVoted:
 		return c.decideDirect(r)
 	case protocol.RequestDecline:
-		return protocol.Answer{Status: protocol.Status(r.Number), Body: []byte(r.Name)}, nil
+		decline := r.Decline()
+		return protocol.Answer{Status: decline.Status, Body: []byte(decline.Cause)}, nil
 	case protocol.RequestDecide:
-		d, ok := decodeDecision(r.Body)
+		decide := r.Decide()
+		d, ok := decodeDecision(decide.Decision)
 		if !ok {
 			return protocol.Answer{}, protocol.ErrBadRequest
 		}
-		d.Attempt = protocol.Attempt(r.Number)
-		c.decide(r.ID, d)
+		d.Attempt = decide.Attempt
+		c.decide(decide.Transaction, d)
 	case protocol.RequestFallBack:
-		return c.fallBack(r.ID, r.Name), nil
+		fallBack := r.FallBack()
+		return c.fallBack(fallBack.Transaction, fallBack.Conflict), nil
 	case protocol.RequestRelease:
-		c.releaseAttempt(r.ID, protocol.Attempt(r.Number))
+		release := r.Release()
+		c.releaseAttempt(release.Transaction, release.Attempt)
 	case protocol.RequestResolve:
-		c.resolve(r.ID, r.Number, r.Body)
+		resolve := r.Resolve()
+		c.resolve(resolve.Transaction, resolve.LockToken, resolve.Outcome)
 	case protocol.RequestInquire:
-		return c.inquire(r.ID, r.Name), nil
+		inquiry := r.Inquire()
+		return c.inquire(inquiry.Transaction, inquiry.Participant), nil
 	case protocol.ChoreForget:
-		c.Remove(ledger.KeyFor(ledger.RecordDecision, r.ID))
+		c.Remove(ledger.KeyFor(ledger.RecordDecision, r.Forget().Transaction))
 	}
 	return protocol.Answer{}, nil
 }
 
 // transactionOf returns the transaction whose steps a request runs while other objects may be locked for it, or zero.
-func transactionOf(r *protocol.Request) (id protocol.ID) {
+func transactionOf(r *protocol.Request) protocol.ID {
 	switch r.Kind {
 	case protocol.RequestPrepare:
-		return r.ID
+		return r.Head().Transaction()
 	case protocol.RequestVoted:
-		copy(id[:], r.Type)
+		v, _ := r.Voted()
+		return v.Transaction
 	}
-	return id
+	return protocol.ID{}
 }

@@ -147,9 +147,9 @@ func (c *call) commit(l *Lock) {
 }
 
 // withToken gives the decoded steps of a RequestBegin the name of its token, and returns them encoded.
-func withToken(steps typedef.Steps, r *protocol.Request) []byte {
-	if !steps.SetToken(r.Name) {
-		return r.Body
+func withToken(steps typedef.Steps, r *protocol.Begin) []byte {
+	if !steps.SetToken(r.Token) {
+		return r.Steps
 	}
 	return typedef.StepsFormat.Append(nil, steps)
 }

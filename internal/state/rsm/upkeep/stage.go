@@ -64,14 +64,15 @@ func (s *Stage) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, e
 	case !feature.NamedStreams.In(c.Rules):
 		return protocol.Answer{}, fmt.Errorf("%w: to skip an item, all nodes must run a release after 4: finish the upgrade", group.ErrInvalidArgument)
 	}
+	skip := r.SkipItem()
 	var batch *timers.Effect
 	var rest []byte
 	var a protocol.Answer
 	for _, e := range s.Draft.State.Effects.Ordered() {
-		if e.Action != r.Name || s.Draft.Removes(e) {
+		if e.Action != skip.Consumer || s.Draft.Removes(e) {
 			continue
 		}
-		if without, found := tables.Without(e.Arg, tables.Position{Incarnation: r.Stamp, Number: r.Number}); found {
+		if without, found := tables.Without(e.Arg, tables.Position(skip.Item)); found {
 			batch, rest = e, without
 			a.Number++
 		}
