@@ -61,7 +61,6 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 		return nil, err
 	}
 	done := e.Evaluation
-	done.Claims = e.indexes.Claims()
 	if done.Claims != nil && len(done.Claims.Relied) > 0 {
 		s.openNotes().early = &trial.Early{
 			Index: s.Index + 1, Changes: bytes.Clone(e.ChangedRows(trial.Mark{})), Ends: e.Ended(),
@@ -93,7 +92,9 @@ var evaluators = sync.Pool{New: func() any { return new(evaluator) }}
 // open begins with an encoded state.
 func (e *evaluator) open(data []byte) {
 	e.Open(data)
-	e.indexes.Open()
+	for _, st := range e.stages {
+		st.Open()
+	}
 }
 
 // close takes everything back, and lets the next evaluation of any object use the memory.
@@ -109,13 +110,9 @@ func (s *State) newEvaluator(l trial.Leader, now int64, items []protocol.Item, a
 	e.state = s
 	d.State, d.Leader, d.AllRuns = s.parts(), l, allRuns
 	d.Wall, d.Now = max(s.Time, now), max(s.Time, now)
-	if timeline.OnlySettles(items) || feature.TrackedKeys.In(s.Rules) && transaction.StopsTime(&s.Ledger, items) {
-		d.Now = s.Time
-	}
 	d.Meta = s.Meta(s.Index + 1)
-	d.Meta.Time, d.Meta.Rules = time.Unix(0, d.Now).UTC(), int(max(s.Rules, feature.Objects.Since()))
+	d.Meta.Rules = int(max(s.Rules, feature.Objects.Since()))
 
-	e.claims = s.sessions.Claims(d.Now)
 	e.transactions = transaction.Stage{Draft: d, Others: e, Attempts: s.attempts()}
 	if allRuns || s.notes != nil {
 		e.transactions.Rehearsal = &s.openNotes().rehearsal
@@ -127,6 +124,11 @@ func (s *State) newEvaluator(l trial.Leader, now int64, items []protocol.Item, a
 	e.timers = schedule.Stage{Draft: d, Unreadable: &s.unreadable}
 	e.pending = schedule.Server{Timers: &s.Timers, Effects: &s.Effects, Draft: d}
 	e.stages = [...]stage.Stage{&e.transactions, &e.backups, &e.indexes, &e.timeline, &e.tables, &e.timers}
+
+	if slices.ContainsFunc(e.stages[:], func(st stage.Stage) bool { return st.StopsTime(items) }) {
+		d.Now = s.Time
+	}
+	d.Meta.Time, e.claims = time.Unix(0, d.Now).UTC(), s.sessions.Claims(d.Now)
 	return e
 }
 

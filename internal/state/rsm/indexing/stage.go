@@ -32,7 +32,7 @@ type Stage struct {
 	postponed bool // the object must follow a newer policy once its lock is released
 }
 
-// Open must be called before any command runs. An object that has nothing to do with indexes costs nothing more afterwards.
+// Open implements stage.Stage. An object that has nothing to do with indexes costs nothing more afterwards.
 func (s *Stage) Open() {
 	d := s.Draft
 	s.declared, s.fleet = globalindex.Of(d.State.Build.Definition()), d.Leader.Indexes
@@ -116,6 +116,12 @@ func (s *Stage) Claims() *globalindex.Claims {
 		return s.Draft.Claimed(globalindex.Version{})
 	}
 	return s.Draft.Claimed(s.policy.Version)
+}
+
+// Finish implements stage.Stage. It adds the claims to the evaluation.
+func (s *Stage) Finish() error {
+	s.Draft.Claims = s.Claims()
+	return nil
 }
 
 // Admits implements stage.Stage.

@@ -12,6 +12,10 @@ import (
 // A Stage is the part that one feature plays while a leader evaluates an entry of an object. The leader calls all stages in a fixed order at
 // each point. A stage changes replicated state only through the trial that it was given, which takes everything back at the end.
 type Stage interface {
+	// StopsTime reports whether an entry with these items must keep the time of the last one. It is asked first.
+	StopsTime(items []protocol.Item) bool
+	// Open is called before any command runs, also for the trial of a transaction function, which makes no entry.
+	Open()
 	// KeepsAlive reports whether the object must not end for lack of use yet. It is asked before Begin.
 	KeepsAlive() bool
 	// Begin does the stage's own work, before the first of the items. It may add results that nobody waits for.
@@ -25,6 +29,8 @@ type Stage interface {
 // Idle is a Stage that does nothing. A stage embeds it, and replaces the methods that it needs.
 type Idle struct{}
 
+func (Idle) StopsTime([]protocol.Item) bool               { return false }
+func (Idle) Open()                                        {}
 func (Idle) KeepsAlive() bool                             { return false }
 func (Idle) Begin([]protocol.Item)                        {}
 func (Idle) Admits(*protocol.Item, lifecycle.Action) bool { return true }

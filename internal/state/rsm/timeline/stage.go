@@ -15,11 +15,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/stage"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // Stage opens the history of an object for an entry, does a step of its own work, and serves a RequestHistory. In a state machine its fields are nil.
 type Stage struct {
+	stage.Idle
 	Draft  *trial.Draft
 	Backup *backupcut.Stage
 
@@ -162,8 +164,8 @@ func (s *Stage) Finish() error {
 	return nil
 }
 
-// OnlySettles reports whether items only read or drop history. Their entry does not move the group's time, so it is no use of the object.
-func OnlySettles(items []protocol.Item) bool {
+// StopsTime is true if the items only read or drop history, so that their entry is no use of the object.
+func (*Stage) StopsTime(items []protocol.Item) bool {
 	for i := range items {
 		if verb, ok := protocol.VerbOf(&items[i]); !ok || verb > protocol.HistoryFree {
 			return false

@@ -100,9 +100,10 @@ func ConfirmsFacts(l *ledger.Ledger) bool {
 
 // StopsTime reports whether an entry must keep the time of the last one, because it only passes a hold or a
 // coordinator's lock. Queries pass these too, and must not see a later time than the commands that are about to commit.
-func StopsTime(l *ledger.Ledger, items []protocol.Item) bool {
+func (s *Stage) StopsTime(items []protocol.Item) bool {
+	l := s.Draft.State.Ledger
 	holder := l.Holder()
-	if len(items) == 0 || !holder.IsHold() && !Coordinates(l) {
+	if len(items) == 0 || !s.Draft.Has(feature.TrackedKeys) || !holder.IsHold() && !Coordinates(l) {
 		return false
 	}
 	for i := range items {
