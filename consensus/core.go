@@ -8,10 +8,16 @@ type Core struct {
 
 	// The durable state, and which part of it is not written yet.
 	state       HardState
-	stateDirty  bool   // term or vote changed since the last Write
 	stateTicket uint64 // the write that makes term and vote durable
-	commitDirty bool   // the commit index changed since the last Write
-	commitDue   bool   // it is time to write a commit index alone
+
+	// These flags are kept together so that they share one word.
+	stateDirty      bool // term or vote changed since the last Write
+	commitDirty     bool // the commit index changed since the last Write
+	commitDue       bool // it is time to write a commit index alone
+	mustAck         bool // follower: the leader is owed an acknowledgment
+	needed          bool // a learner may campaign once, see noteNeeded
+	mayReplicate    bool // leader: there may be something to send to a follower
+	mustSendCommits bool // leader: now, not at the next tick
 
 	tickets tickets
 	held    []heldMessage // messages that wait for a write
@@ -35,24 +41,20 @@ type Core struct {
 	// Follower: what it knows about the leader of this term.
 	matched     uint64 // up to this index the log equals the leader's
 	acked       uint64 // the last index that was acknowledged
-	mustAck     bool
-	needed      bool   // a learner may campaign once, see noteNeeded
 	leaderRound uint64 // the highest round received
 
 	configs []configAt // by index; the last is in force
 	peers   []peer     // leader or candidate: all members, including itself
 
 	// Leader: replication, reads, lease, transfer, sleep.
-	mayReplicate    bool // there may be something to send to a follower
-	mustSendCommits bool // now, not at the next tick
-	round           uint64
-	reads           []pendingRead
-	readsReady      []ReadReady
-	lease           lease
-	transfer        transfer
-	sleep           sleepProgress
-	behind          []uint64 // see Behind
-	needSnapshot    []MemberID
+	round        uint64
+	reads        []pendingRead
+	readsReady   []ReadReady
+	lease        lease
+	transfer     transfer
+	sleep        sleepProgress
+	behind       []uint64 // see Behind
+	needSnapshot []MemberID
 
 	uncommittedBytes uint64
 

@@ -212,7 +212,7 @@ func gatherSeries(lockers []Proposal) {
 		return
 	}
 	series := lockers[0].series
-	if series == "" {
+	if series == 0 {
 		return
 	}
 	n, passed := 1, 0 // the length of the series, and how many of the others after it have been counted as overtaken

@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"hash/maphash"
+
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
@@ -28,12 +30,17 @@ type Proposal struct {
 
 	overtaken uint8  // by other transactions that want the lock
 	putOff    uint8  // by entries that had no room for it
-	series    string // see protocol.Request.SeriesOf
+	series    uint64 // a hash of protocol.Request.SeriesOf, or 0; the evaluation compares the names themselves
 }
+
+var seriesSeed = maphash.MakeSeed()
 
 // Describe notes what the queue needs to know about the request in the item, so that searches need not decode it.
 func (p *Proposal) Describe(r *protocol.Request) {
-	p.Request, p.Expires, p.HoldsOthers, p.series = r.Head(), r.Expires(), r.HoldsOthers(), r.SeriesOf()
+	p.Request, p.Expires, p.HoldsOthers, p.series = r.Head(), r.Expires(), r.HoldsOthers(), 0
+	if name := r.SeriesOf(); name != "" {
+		p.series = maphash.String(seriesSeed, name)
+	}
 }
 
 // Size returns about how many bytes the proposal takes in an entry.
