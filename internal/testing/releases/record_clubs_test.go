@@ -195,7 +195,10 @@ func (s *clubScript) abandon(e club.Enrollment, waitsFor string) {
 // hold takes a hold, as a function does after several conflicts, and waits until the request that would end it is
 // stalled.
 func (s *clubScript) hold(name string) {
-	r := protocol.Prepare{Transaction: protocol.ID(typedef.HoldID(1)), Attempt: protocol.Hold}.Request()
+	id := protocol.ID(typedef.HoldID(1))
+	encoded := append([]byte{byte(protocol.RequestPrepare), 0}, id[:]...) // releases share only the encoding
+	r, err := protocol.DecodeRequest(append(encoded, 0, byte(protocol.Hold), 0, 0, 0, 0, 0))
+	must(s.t, err)
 	must(s.t, s.poster.Post(s.t.Context(), coordinator.Address{Name: name}, r)[0].Err)
 	s.awaitHeld(protocol.RequestResolve, name)
 }
