@@ -32,6 +32,7 @@ const (
 
 // ForGood drains the node and removes it from the fleet. It returns nil only if the fleet no longer needs the node's
 // disk. It keeps trying until ctx ends or the node stops, and then returns what was still missing. progress may be nil.
+// The caller must close the node afterward, which also ends an Activate that is still looking for the fleet.
 func (d *Drainer) ForGood(ctx context.Context, progress func(view.DrainProgress)) error {
 	if d.left.Load() {
 		return nil

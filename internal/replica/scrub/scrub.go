@@ -144,11 +144,11 @@ func (s *Scrubber) scrub(ctx context.Context) error {
 	if err != nil {
 		s.Log.Error("a scrub cannot read the log", "error", err)
 		s.update(func() { // it counts as one member, unless it may have been counted with them
-			switch damage := damage.Is(err); {
-			case damage && s.status.Damaged == 0:
+			switch damaged := damage.Is(err); {
+			case damaged && s.status.Damaged == 0:
 				s.status.Damaged++
 				s.found++
-			case !damage && s.status.Unreadable == 0:
+			case !damaged && s.status.Unreadable == 0:
 				s.status.Unreadable++
 			}
 		})

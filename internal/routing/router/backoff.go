@@ -59,6 +59,15 @@ func (b *backoff) level(rounds int, err error) int {
 	return rounds - b.past
 }
 
+// revived starts the pauses over if this call has woken the group. Otherwise another call may have, or the catalog may
+// be behind, so they grow to about 40 ms.
+func (b *backoff) revived(rounds int, woken bool) {
+	b.past = max(b.past, rounds-2)
+	if woken {
+		b.past = rounds
+	}
+}
+
 // first reports whether no attempt of the call has failed yet.
 func (b *backoff) first() bool { return b != nil && !b.failed }
 

@@ -91,7 +91,7 @@ func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeNa
 	}
 	c.created, err = c.router.Groups.Revive(ctx, c.name, typeName, o)
 	if err == nil {
-		c.backoff.past = c.rounds
+		c.backoff.revived(c.rounds, c.created)
 	}
 	c.resumed = c.router.Exec.Now()
 	return err

@@ -83,7 +83,11 @@ func TestPausesStartOverWhenAGroupHasEnded(t *testing.T) {
 	for round, err := range []error{rpc.ErrNoAnswer, rpc.ErrNoAnswer, protocol.ErrEnded, rpc.ErrNoAnswer} {
 		levels = append(levels, b.level(round+1, err))
 	}
-	if want := []int{1, 2, 0, 1}; !slices.Equal(levels, want) {
+	for i, woken := range []bool{false, false, false, true} {
+		b.revived(4+i, woken)
+		levels = append(levels, b.level(5+i, protocol.ErrDormant))
+	}
+	if want := []int{1, 2, 0, 1, 2, 3, 3, 1}; !slices.Equal(levels, want) {
 		t.Errorf("the levels are %v, want %v", levels, want)
 	}
 }
