@@ -61,7 +61,7 @@ func (p holdingPoster) ReadIndex(ctx context.Context, r *globalindex.Read) (glob
 func isHeld(to string, r protocol.Request) bool {
 	switch r.Kind {
 	case protocol.RequestDeliver:
-		isReply := r.Encode()[1] != 0 // the field has no name that all releases share
+		isReply := r.Encode()[1] != 0                            // the field has no name that all releases share
 		return isReply || bytes.Contains(r.Body, []byte("held")) // all replies, and the messages that say so
 	case protocol.RequestPrepare:
 		return strings.HasSuffix(to, "unasked") || r.PreparesDirect() && strings.HasSuffix(to, "unanswered")
