@@ -19,17 +19,20 @@ import (
 const shrinkRuns = 400
 
 func models(events io.Writer, features model.Features, theme string) (all []driver.Runner) {
+	fleets := sim.Rig(events)
+	simulated := model.Simulated(fleets)
 	for _, t := range []model.Target{
-		model.Grouptest, sim.Model(events), model.Client, model.HTTP, model.Grouptest.WithTables(), sim.Model(events).WithTables(), model.Client.WithTables(),
+		model.Grouptest, simulated, model.Client, model.HTTP,
+		model.Grouptest.WithTables(), simulated.WithTables(), model.Client.WithTables(),
 	} {
 		all = append(all, model.New(t, features))
 	}
 	return append(all,
-		deploys.New(sim.Deploys(events), deploys.Theme(theme)),
-		past.New(sim.Past(events), past.Theme(theme)),
-		indexes.New(sim.Indexes(events), indexes.Theme(theme)),
-		functions.New(sim.Functions(events), theme),
-		functions.NewProgress(sim.Functions(events), theme),
+		deploys.New(fleets, deploys.Theme(theme)),
+		past.New(fleets, past.Theme(theme)),
+		indexes.New(fleets, indexes.Theme(theme)),
+		functions.New(fleets, theme),
+		functions.NewProgress(fleets, theme),
 	)
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 )
 
-// Nodes is how many nodes a fleet has that runs two builds.
+// Nodes is how many nodes a case addresses. In a simulated fleet, each stands for a zone; see package rig.
 const Nodes = 3
 
 // An App is the program of a Case, in an old and a new build. Its commands carry out scripts with the public API of package group.

@@ -45,7 +45,7 @@ func TestBurstsReachAllPathsOfDirectTransactions(t *testing.T) {
 	}
 	paths := append(crossed(sim.DuringFault, sim.DuringBackup, sim.AfterUpgrade), sim.FailedSuccessors, sim.VotesAlone, sim.Releases, sim.LateCopies)
 	reach(t, paths, func(count func(map[string]int64)) driver.Runner {
-		return model.New(sim.CountingModel(nil, count), features)
+		return model.New(model.Simulated(sim.CountingRig(nil, count)), features)
 	})
 }
 
@@ -53,6 +53,6 @@ func TestBurstsMeetReadsOfThePastAndRewinds(t *testing.T) {
 	integration.Only(t)
 	paths := append(crossed("", sim.AfterUpgrade), sim.DirectVotes+sim.DuringRewind)
 	reach(t, paths, func(count func(map[string]int64)) driver.Runner {
-		return past.New(sim.CountingPast(nil, count), past.Bursts)
+		return past.New(sim.CountingRig(nil, count), past.Bursts)
 	})
 }

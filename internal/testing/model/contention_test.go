@@ -12,22 +12,22 @@ import (
 )
 
 func TestCompetingFunctionsAreSerializable(t *testing.T) {
-	search(t, functions.New(sim.Functions(nil), *theme), 1, 24)
+	search(t, functions.New(sim.Rig(nil), *theme), 1, 24)
 }
 
 func TestNoCallWaitsForATimeout(t *testing.T) {
-	search(t, functions.NewProgress(sim.Functions(nil), *theme), 1, 24)
+	search(t, functions.NewProgress(sim.Rig(nil), *theme), 1, 24)
 }
 
 func TestCompetingFunctionsReachEverything(t *testing.T) {
-	reachCounts(t, functions.New(sim.Functions(nil), "mixed,moves,ends"),
+	reachCounts(t, functions.New(sim.Rig(nil), "mixed,moves,ends"),
 		"Atomically returns an error", "Atomically runs three times", "Atomically looks up after End",
 		"Atomically commits after ErrDuplicate", "Atomically commits after ErrNoGroup", "Atomically commits after errRefused",
 		"Atomically moves a key", "Atomically moves several keys", "Transact moves a key", "Transact moves several keys")
 }
 
 func TestTheModelOfIndexesMovesKeys(t *testing.T) {
-	reachCounts(t, indexes.New(sim.Indexes(nil), "moves,nodes,layouts"), "moves", "swaps")
+	reachCounts(t, indexes.New(sim.Rig(nil), "moves,nodes,layouts"), "moves", "swaps")
 }
 
 // reachCounts tries seeds until their cases have counted everything that is missing.
@@ -57,7 +57,7 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 		881100024: "",        // an object is locked while a transaction asks whether it is absent
 		991100136: "",        // a command pauses ever longer while others keep ending its object
 	} {
-		if f := functions.NewProgress(sim.Functions(nil), theme).Try(seed); !f.Passing() {
+		if f := functions.NewProgress(sim.Rig(nil), theme).Try(seed); !f.Passing() {
 			t.Error(f)
 		}
 	}

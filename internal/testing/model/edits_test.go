@@ -13,7 +13,7 @@ func TestTheModelReachesEdits(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	var counts map[string]int64
-	filling := sim.CountingModel(nil, func(of map[string]int64) { counts = of })
+	filling := model.Simulated(sim.CountingRig(nil, func(of map[string]int64) { counts = of }))
 	for _, c := range []struct {
 		target   model.Target
 		features string
@@ -21,7 +21,7 @@ func TestTheModelReachesEdits(t *testing.T) {
 	}{
 		{model.Grouptest, "edits,streams,keys,ending", []string{"insert", "replace", "update", "delete", "of a state", "with a version", "repeated", "after an end", "error"}},
 		{filling, "edits,keys,faults", []string{"after a fault", "on full disks", "log full", "repeated"}},
-		{sim.Model(nil), "edits,keys,builds,restores", []string{"with an old build", "after a restore"}},
+		{simulated, "edits,keys,builds,restores", []string{"with an old build", "after a restore"}},
 	} {
 		var features model.Features
 		if err := features.Set(c.features); err != nil {

@@ -23,9 +23,9 @@ func TestTheModelReachesFunctions(t *testing.T) {
 			"end with ok", "end with error of the function", "end with panic of the function", "end with key reused", "get a stored value",
 			"commit beside an absent object", "hold", "get the stored value of their request", "lose their key while they run",
 		}},
-		{sim.Model(nil).WithTables(), "functions,keys,faults,edits", append(holds, "commit after a fault", "meet a full disk")},
-		{sim.Model(nil), "functions,builds,restores", []string{"commit with an old build", "commit during a backup", "commit after a restore"}},
-		{sim.Model(nil), "functions,bursts,upgrades", []string{"meet release 5", "hold"}},
+		{simulated.WithTables(), "functions,keys,faults,edits", append(holds, "commit after a fault", "meet a full disk")},
+		{simulated, "functions,builds,restores", []string{"commit with an old build", "commit during a backup", "commit after a restore"}},
+		{simulated, "functions,bursts,upgrades", []string{"meet release 5", "hold"}},
 		{model.Client, "functions,keys", []string{"hold", "get a stored value"}},
 	} {
 		var features model.Features
@@ -47,7 +47,7 @@ func TestFunctionsMeetReadsOfThePastAndRewinds(t *testing.T) {
 	t.Parallel()
 	missing := []string{"functions that run again", "functions that run beside a rewind"}
 	for s := uint64(0); len(missing) > 0; s++ {
-		f := past.New(sim.Past(nil), past.Functions).Try(s)
+		f := past.New(sim.Rig(nil), past.Functions).Try(s)
 		if f.Violation != nil || s == 20 {
 			t.Fatalf("there are no %q: %v", missing, f)
 		}

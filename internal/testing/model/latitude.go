@@ -3,12 +3,25 @@ package model
 import (
 	"slices"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // This file has the documented latitude of a fleet: what it may do beside that which spec.go says.
 
 // patience is how long a healthy fleet may take for what is due. Messages, effects and refused timers are tried again after at most about a minute.
 const patience = 150 * time.Second
+
+var (
+	afterFault = driver.Allowance{
+		Reason: "a call fails soon after a fault",
+		Burst:  30, PerMille: 20, Focused: 100,
+	}
+	oldBuild = driver.Allowance{
+		Reason: "a call is refused while nodes run the old build",
+		Burst:  60, PerMille: 60, Focused: 400,
+	}
+)
 
 // shape says which builds can read a stored state.
 type shape uint8

@@ -34,6 +34,8 @@ var (
 	seedCount = flag.Uint64("seeds", 0, "run this many seeds, and do not shrink one that fails")
 )
 
+var simulated = model.Simulated(sim.Rig(nil))
+
 func init() { flag.Var(&focus, "features", "give each case just these features") }
 
 func search(t *testing.T, m driver.Runner, few, many uint64) {
@@ -55,31 +57,31 @@ func runSeeds(t *testing.T, target model.Target, few, many uint64) {
 }
 
 func TestHazard234_Grouptest(t *testing.T) { runSeeds(t, model.Grouptest, 20, 200) }
-func TestHazard234_Simulator(t *testing.T) { runSeeds(t, sim.Model(nil), 1, 8) }
+func TestHazard234_Simulator(t *testing.T) { runSeeds(t, simulated, 1, 8) }
 func TestHazard234_Client(t *testing.T)    { runSeeds(t, model.Client, 1, 4) }
 func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 1, 4) }
 
 func TestHazard234_GrouptestTables(t *testing.T) { runSeeds(t, model.Grouptest.WithTables(), 10, 200) }
-func TestHazard234_SimulatorTables(t *testing.T) { runSeeds(t, sim.Model(nil).WithTables(), 1, 8) }
+func TestHazard234_SimulatorTables(t *testing.T) { runSeeds(t, simulated.WithTables(), 1, 8) }
 func TestHazard234_ClientTables(t *testing.T)    { runSeeds(t, model.Client.WithTables(), 1, 4) }
 
 func TestHazard234_Deploys(t *testing.T) {
-	search(t, deploys.New(sim.Deploys(nil), deploys.Theme(*theme)), 2, 24)
+	search(t, deploys.New(sim.Rig(nil), deploys.Theme(*theme)), 2, 24)
 }
 
 func TestHazard340_History(t *testing.T) {
-	search(t, past.New(sim.Past(nil), past.Theme(*theme)), 1, 24)
+	search(t, past.New(sim.Rig(nil), past.Theme(*theme)), 1, 24)
 }
 
 func TestHazard360_Indexes(t *testing.T) {
-	search(t, indexes.New(sim.Indexes(nil), indexes.Theme(*theme)), 1, 24)
+	search(t, indexes.New(sim.Rig(nil), indexes.Theme(*theme)), 1, 24)
 }
 
 // A timer whose key was refused never fired, because its first evaluation had put off the items of the entry.
 func TestHazard360_ATimerInAnObjectWithHistory(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	if f := indexes.New(sim.Indexes(nil), "rewinds").Try(5); !f.Passing() {
+	if f := indexes.New(sim.Rig(nil), "rewinds").Try(5); !f.Passing() {
 		t.Error(f)
 	}
 }

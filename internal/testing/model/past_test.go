@@ -20,7 +20,7 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	t.Parallel()
 	reached := make(map[string]int)
 	try := func(c pastCase) {
-		f := past.New(sim.Past(nil), c.theme).Try(c.seed)
+		f := past.New(sim.Rig(nil), c.theme).Try(c.seed)
 		if !f.Passing() {
 			t.Fatal(f)
 		}
@@ -73,7 +73,7 @@ func TestTheModelReachesRefuseAsOf(t *testing.T) {
 		missing = append(missing, what+" with RefuseAsOf")
 	}
 	for s := uint64(0); len(missing) > 0; s++ {
-		f := past.New(sim.Past(nil), past.Restrictions).Try(s)
+		f := past.New(sim.Rig(nil), past.Restrictions).Try(s)
 		if f.Violation != nil || s == 40 {
 			t.Fatalf("no case has %q: %v", missing, f)
 		}
@@ -95,7 +95,7 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 		{past.Clocks, 910036},   // transactions that wait for frozen objects keep another one from freezing
 		{"", 66300141},          // a table that begins beside a migrating canary lacks its plain indexes
 	} {
-		if f := past.New(sim.Past(nil), c.theme).Try(c.seed); !f.Passing() {
+		if f := past.New(sim.Rig(nil), c.theme).Try(c.seed); !f.Passing() {
 			t.Error(f)
 		}
 	}

@@ -19,29 +19,17 @@ type Job func(ctx context.Context, p Port)
 
 // A System is the product under test, with the new build on all nodes. One goroutine calls its methods, and jobs call Now.
 type System interface {
-	Now() time.Time
+	driver.System
 	// Do runs jobs at the same time, and returns when all have ended.
 	Do(jobs ...Job)
 	// Go runs a job in the background until the system ends. It begins it again unless it returns true.
 	Go(job func(ctx context.Context, p Port) (over bool))
-	// Wait lets time pass.
-	Wait(time.Duration)
-	// Err returns an error if a check of the system itself has failed.
-	Err() error
 }
 
 // A Disturbable is a System with nodes.
 type Disturbable interface {
 	// Disturb carries out a Fault, Unload, Move, Transfer or Upgrade. A fault may begin a little later, and is over within a minute.
 	Disturb(what Deed, name string, seed uint64)
-}
-
-// A Replaceable is a System whose nodes can be replaced.
-type Replaceable interface {
-	// Deploy restarts nodes one after another, so that a number of them run the new build.
-	Deploy(upgraded int)
-	// Restore makes a backup while the jobs run. If that is whole, it destroys the fleet, calls lost, and restores the backup in a new one.
-	Restore(jobs []Job, lost func())
 }
 
 // A Target says where cases run.
@@ -58,8 +46,12 @@ type Target struct {
 
 // New returns the model that runs its cases in a target. If focus is not 0, they have just those features.
 func New(t Target, focus Features) driver.Model[*Case] {
+	givesUp := 8
+	if t.Features&Bursts != 0 { // the orders of their calls multiply the worlds
+		givesUp = 120
+	}
 	return driver.Model[*Case]{
-		Name: t.Name, Repeat: driver.Fleetsim(t.Name) + when(focus != 0, " --features %v", focus),
+		Name: t.Name, Focus: when(focus != 0, "--features %v", focus), GivesUp: givesUp,
 		Generate: func(seed uint64) *Case { return generate(seed, t.Features, focus) },
 		Run:      func(c *Case, seed uint64) driver.Result { return run(t, c, seed) },
 		Reduce:   reduce,
@@ -126,18 +118,14 @@ func runOnce(t Target, c *Case, seed uint64) report {
 	r.app.Slots = c.Bursts && !slices.ContainsFunc(c.Types[:], func(t Type) bool { return t.RemoveAfter > 0 || t.MaxGroups > 0 })
 	r.app.acted, r.app.consumed, r.app.stamped = r.acted, r.consumed, r.sawStamp
 	r.stamps, r.model.release5 = make(map[int]string), c.Release5
-	err := t.Start(r.app, seed, func(s System) {
-		r.System, r.app.start = s, s.Now()
-		for _, step := range c.Steps {
-			if r.goesOn() {
-				r.step(step)
-			}
-		}
-		r.finish()
-		r.observe(func(time.Duration) { r.over = true })
-	})
-	if err != nil {
-		r.model.violate("the target does not start", "%v", err)
+	start := func(use func(System)) error {
+		return t.Start(r.app, seed, func(s System) {
+			use(s)
+			r.observe(func(time.Duration) { r.over = true })
+		})
+	}
+	if v := driver.Play(start, &r.System, r, c.Steps); v != nil {
+		r.model.violate(v.Kind, "%s", v.Detail)
 	}
 	if r.model.owedRepeated {
 		r.report.Allow(repeatedItem)
@@ -163,7 +151,7 @@ func (r *runner) trace(now time.Duration, format string, args ...any) {
 	r.report.Trace = append(r.report.Trace, fmt.Sprintf("%8.3f  %s", now.Seconds(), fmt.Sprintf(format, args...)))
 }
 
-func (r *runner) goesOn() (on bool) {
+func (r *runner) GoesOn() (on bool) {
 	err := r.Err()
 	r.observe(func(time.Duration) {
 		if on = err == nil; !on {
@@ -187,7 +175,9 @@ func shake(m *model) {
 	}
 }
 
-func (r *runner) step(s *Step) {
+func (r *runner) Begin() { r.app.start = r.Now() }
+
+func (r *runner) Step(s *Step) {
 	r.observe(func(now time.Duration) {
 		if r.extra = s.Extra; s.Do != call && s.Do != add {
 			r.trace(now, "%v", s)
@@ -205,7 +195,7 @@ func (r *runner) step(s *Step) {
 	if s.Scans {
 		jobs = append(jobs, r.scan(s.Name))
 	}
-	nodes, replaceable := r.System.(Replaceable)
+	nodes, replaceable := r.System.(*simulated)
 	disturbable, _ := r.System.(Disturbable)
 	switch s.Do {
 	case call:
@@ -308,6 +298,12 @@ func (r *runner) returned(number int, outcome Outcome, err error, noJSON bool) {
 			r.lost++
 		}
 		r.report.Calls++
+		switch {
+		case r.model.shaken && (outcome == unknown || outcome == notDone):
+			r.report.Allow(afterFault)
+		case outcome == unfit && r.model.upgraded < Nodes:
+			r.report.Allow(oldBuild)
+		}
 		r.countEdit(c, outcome)
 		r.trace(now, "%s%s: %s%s", when(c == nil, "add %v", r.model.names[number]), when(c != nil, "%v", c), outcome, when(outcome == unknown || outcome == notDone, " (%v)", err))
 		if r.model.returned(now, number, outcome, noJSON); c != nil && !r.extra {
@@ -390,22 +386,22 @@ func (r *runner) wait(d time.Duration) {
 	r.inspectAll(trimmingDone)
 }
 
-func (r *runner) deploy(nodes Replaceable, upgraded int) {
+func (r *runner) deploy(nodes *simulated, upgraded int) {
 	r.change(func(m *model) { shake(m); m.deploying, m.upgraded = true, max(m.upgraded, upgraded) })
 	r.app.mixed.Store(true)
-	nodes.Deploy(upgraded)
+	nodes.deploy(upgraded)
 	r.change(func(m *model) { m.deploying, m.upgraded = false, upgraded })
 	r.observe(func(now time.Duration) { r.model.deployed = now })
 }
 
 // restore goes on with the worlds at the beginning of the backup, in which the calls that were made meanwhile have an unknown outcome.
-func (r *runner) restore(nodes Replaceable, jobs []Job) {
+func (r *runner) restore(nodes *simulated, jobs []Job) {
 	r.change(func(m *model) {
 		for _, w := range m.worlds {
 			m.saved = append(m.saved, w.clone())
 		}
 	})
-	nodes.Restore(jobs, func() {
+	nodes.Restore(nodes.throughPorts(jobs), func() {
 		r.change(func(m *model) {
 			shake(m)
 			m.worlds, r.lost = m.saved, r.lost+len(jobs)
@@ -425,18 +421,18 @@ func (r *runner) restore(nodes Replaceable, jobs []Job) {
 	r.change(func(m *model) { m.saved = nil })
 }
 
-// finish removes what may hold up messages and effects, and looks at what has become of all.
-func (r *runner) finish() {
+// Finish removes what may hold up messages and effects, and looks at what has become of all.
+func (r *runner) Finish() {
 	for _, s := range []*Step{{Do: repair}, {Do: deploy, Nodes: Nodes}, {Do: wait, For: restTime}, {Do: look}} {
-		if r.goesOn() && (s.Do != deploy || r.model.upgraded < Nodes) {
-			r.step(s)
+		if r.GoesOn() && (s.Do != deploy || r.model.upgraded < Nodes) {
+			r.Step(s)
 		}
 	}
-	if r.goesOn() && (r.model.types[0].Large || r.model.types[1].Large) { // the look was a use, so indexes are being built
+	if r.GoesOn() && (r.model.types[0].Large || r.model.types[1].Large) { // the look was a use, so indexes are being built
 		r.Wait(10 * time.Second)
 		r.inspectAll(indexesDone)
 	}
-	if r.goesOn() {
+	if r.GoesOn() {
 		r.observe(func(time.Duration) {
 			r.report.observed = append(r.report.observed, fmt.Sprint("these effects have run: ", slices.Sorted(maps.Keys(r.model.acted))))
 		})

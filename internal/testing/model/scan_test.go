@@ -5,7 +5,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
-	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
 func TestTheModelReachesScansUnderFaults(t *testing.T) {
@@ -16,7 +15,7 @@ func TestTheModelReachesScansUnderFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	for s, scans := uint64(0), 0; scans == 0; s++ {
-		f := model.New(sim.Model(nil).WithTables(), features).Try(s)
+		f := model.New(simulated.WithTables(), features).Try(s)
 		if scans = f.Counts["scans with rows"]; f.Violation != nil || s == 20 {
 			t.Fatal(f)
 		}

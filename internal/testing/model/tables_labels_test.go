@@ -5,7 +5,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
-	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
 func TestTheModelReachesAMultiKeyIndexDuringDeploys(t *testing.T) {
@@ -15,7 +14,7 @@ func TestTheModelReachesAMultiKeyIndexDuringDeploys(t *testing.T) {
 	if err := features.Set("tables,builds,keys,ending,faults"); err != nil {
 		t.Fatal(err)
 	}
-	target, reads := sim.Model(nil).WithTables(), int64(0)
+	target, reads := simulated.WithTables(), int64(0)
 	start := target.Start
 	target.Start = func(app *model.App, seed uint64, use func(model.System)) error {
 		defer func() { reads += app.MultiKeyReads.Load() }()

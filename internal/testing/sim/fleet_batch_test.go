@@ -31,14 +31,9 @@ func TestHazard305_BatchesOfMovesSurviveFaults(t *testing.T) {
 func TestTheModelMovesGroupsInBatches(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	target, moved := Model(nil), int64(0)
-	start := target.Start
-	target.Start = func(app *model.App, seed uint64, use func(model.System)) error {
-		return start(app, seed, func(s model.System) {
-			use(s)
-			moved += s.(*modeled).result.Counts["members moved in batches"]
-		})
-	}
+	var moved int64
+	count := func(counts map[string]int64) { moved += counts["members moved in batches"] }
+	target := model.Simulated(CountingRig(nil, count))
 	for seed := uint64(0); moved == 0 || seed < *fleetSeeds; seed++ {
 		if f := model.New(target, 0).Try(firstSeed(t) + seed); f.Violation != nil || moved == 0 && seed == 30 {
 			t.Fatalf("%d members have moved: %v", moved, f)

@@ -5,6 +5,7 @@
 //	app.go      a build as a program
 //	spec.go     what an object must still have, and what builds may have removed
 //	run.go      takes a fleet through a case
+//	faults.go   faults, and the calls that meet them
 //	finish.go   the end of each case: a good build must find and deliver everything
 //
 // Calls are made one at a time, and each answer names the build that has given it. So the specification needs no search. A refusal is always allowed while
@@ -19,7 +20,7 @@ import (
 	"time"
 )
 
-// Nodes is how many nodes a case needs.
+// Nodes is how many nodes a case addresses. Each stands for a zone; see package rig.
 const Nodes = 3
 
 // A stage is a form of the rows and items. Each keeps the declarations of those before it.
@@ -94,6 +95,7 @@ const (
 	deploy  verb = "deploy" // Build on Nodes
 	lead    verb = "lead"   // Nodes[0] leads the object
 	wait    verb = "wait"
+	fault   verb = "fault"
 	outage  verb = "outage"  // the consumer fails from now on, or works again
 	unblock verb = "unblock" // an operator skips the items that the consumer cannot take
 	copyOf  verb = "copy"    // the object is restored under another name
@@ -122,6 +124,7 @@ type step struct {
 	Stream int
 	Count  int
 	Query  bool
+	Seed   uint64 // of a fault
 }
 
 func (s step) String() string {
@@ -130,7 +133,7 @@ func (s step) String() string {
 		return fmt.Sprintf("deploy build %d on %v", s.Build, s.Nodes)
 	case wait:
 		return fmt.Sprint("wait ", s.For)
-	case outage, unblock:
+	case outage, unblock, fault:
 		return string(s.Do)
 	case lead:
 		return fmt.Sprintf("node %d leads object %d", s.Nodes[0], s.Object)
@@ -207,6 +210,7 @@ func generate(seed uint64, only Theme) *Case {
 	for i, b := range g.builds {
 		g.builds[i].indexInDoubt = slices.ContainsFunc(g.builds, func(other build) bool { return other.Version == b.Version && other.Modulus != b.Modulus })
 	}
+	g.addFaults(seed)
 	return &g.Case
 }
 

@@ -5,16 +5,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 // keptAtLast is how many items the streams of the last builds keep.
 const keptAtLast = 3
 
-// finish deploys a build that reads everything, has no small limit, and consumes one stream; then one that consumes the other. They must have all rows, and
+// Finish deploys a build that reads everything, has no small limit, and consumes one stream; then one that consumes the other. They must have all rows, and
 // deliver all items and messages.
-func (r *runner) finish() {
+func (r *runner) Finish() {
+	r.awaitCalm()
 	r.app.mu.Lock()
 	r.app.outage = false
 	r.app.mu.Unlock()
@@ -25,7 +26,7 @@ func (r *runner) finish() {
 	for i := range streamNames {
 		last.Streams = [2]stream{{Is: declared, KeepLast: keptAtLast}, {Is: declared, KeepLast: keptAtLast}}
 		last.Streams[i].Consumer = declared
-		if !r.goesOn() || i > 0 && r.lacks(i) == "" {
+		if !r.GoesOn() || i > 0 && r.lacks(i) == "" {
 			break
 		}
 		r.note("the last build, which consumes %s", streamNames[i])
@@ -40,13 +41,13 @@ func (r *runner) finish() {
 }
 
 func (r *runner) readAll(o *object, by build) {
-	if r.goesOn() && o.misfits(by) {
-		for a := r.insistOnRekey(o, ""); a.Cursor != "" && r.goesOn(); {
+	if r.GoesOn() && o.misfits(by) {
+		for a := r.insistOnRekey(o, ""); a.Cursor != "" && r.GoesOn(); {
 			a = r.insistOnRekey(o, a.Cursor)
 		}
 		o.rekeyed(by)
 	}
-	for rest := 0; rest < by.Modulus && r.goesOn() && (rest == 0 || len(o.rows) > 0); rest++ {
+	for rest := 0; rest < by.Modulus && r.GoesOn() && (rest == 0 || len(o.rows) > 0); rest++ {
 		r.insist(o, call{Do: byIndex, Row: row{Price: rest}}, rest > 0)
 	}
 }
@@ -54,20 +55,20 @@ func (r *runner) readAll(o *object, by build) {
 func (r *runner) insistOnRekey(o *object, cursor string) answer {
 	a, err := r.call(o, call{Do: rekey, Cursor: cursor}, false)
 	if err != nil {
-		r.Violate(driver.Violationf("rows cannot be moved to their keys", "in %s: %v", o.name, err))
+		r.Fail("rows cannot be moved to their keys", "in %s: %v", o.name, err)
 	}
 	return a
 }
 
 // await waits until nothing is missing. An operator skips the items that the consumer rejects meanwhile.
 func (r *runner) await(kind string, missing func() string) {
-	for tries := 0; r.goesOn(); tries++ {
+	for tries := 0; r.GoesOn(); tries++ {
 		what := missing()
 		if what == "" {
 			return
 		}
 		if tries == 60 {
-			r.Violate(driver.Violationf(kind, "%s", what))
+			r.Fail(kind, "%s", what)
 		}
 		r.unblock()
 		r.Wait(3 * time.Second)
@@ -86,8 +87,8 @@ func (r *runner) lacks(stream int) (what string) {
 }
 
 func (r *runner) lettersMissing() (what string) {
-	r.Operate(func(ctx context.Context, n *fleet.Node) {
-		if filed, err := r.programs[0].inbox.Call(ctx, n, inboxName); err != nil || filed != r.letters {
+	r.Operate(func(ctx context.Context, n rig.Node) {
+		if filed, err := r.programs[0].inbox.Call(ctx, n.Node, inboxName); err != nil || filed != r.letters {
 			what = driver.Violationf("the inbox", "%d of %d letters, with the error %v", filed, r.letters, err).Error()
 		}
 	})
@@ -98,7 +99,7 @@ func (r *runner) lettersMissing() (what string) {
 func (r *runner) untrimmed() (what string) {
 	i := slices.IndexFunc(r.nodes()[0].Streams[:], func(s stream) bool { return s.Consumer == declared })
 	for _, o := range r.objects {
-		if e := r.insist(o, call{Do: read, Stream: i}, true).Streams[i]; e.Last+1-e.First > keptAtLast && r.goesOn() {
+		if e := r.insist(o, call{Do: read, Stream: i}, true).Streams[i]; e.Last+1-e.First > keptAtLast && r.GoesOn() {
 			what = streamNames[i] + " of " + o.name
 		}
 	}

@@ -8,83 +8,64 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
-
-// A Fleet is the product under test. One goroutine calls its methods.
-type Fleet interface {
-	Now() time.Time
-	Wait(time.Duration)
-	// Err returns an error if a check of the fleet itself has failed.
-	Err() error
-	// Operate does something through any node, and waits for it.
-	Operate(func(context.Context, *fleet.Node))
-	// Restart stops or kills nodes, and waits until they serve again.
-	Restart(nodes ...int)
-	// Lead tries to make a node the leader of a group.
-	Lead(name string, node int)
-}
-
-// A Target starts a fleet, calls use, and ends the fleet. Each node asks for its types whenever it starts. names are those of the groups.
-type Target func(seed uint64, types func(node int) []group.Type, names []string, use func(Fleet)) error
 
 // clockSlack is by how much the clocks of the nodes may be ahead.
 const clockSlack = 3 * time.Second
 
+var (
+	refused = driver.Allowance{
+		Reason: "a call is refused",
+		Burst:  100, PerMille: 300, Focused: 600,
+	}
+	afterFault = driver.Allowance{
+		Reason: "a call fails soon after a fault",
+		Burst:  10, PerMille: 10, Focused: 20,
+	}
+)
+
 var objectNames = []string{"a", "b", "copy1", "copy2"}
 
 // New returns the model that runs its cases in a target. Unless only is empty, their builds change nothing else.
-func New(t Target, only Theme) driver.Model[*Case] {
-	m := driver.Model[*Case]{
-		Name:     "deploys",
+func New(t rig.Target, only Theme) driver.Model[*Case] {
+	return driver.Model[*Case]{
+		Name: "deploys", Focus: driver.Theme(only), GivesUp: 5,
 		Generate: func(seed uint64) *Case { return generate(seed, only) },
-		Run:      t.run,
+		Run:      func(c *Case, seed uint64) driver.Result { return run(t, c, seed) },
 		Reduce:   func(s *driver.Shrinker, c *Case) { driver.Cut(s, &c.steps, nil) },
 	}
-	if only != "" {
-		m.Repeat = "RAFTFLEET_SEED=%d go test ./internal/testing/model -run Deploys -theme " + string(only) + " -seeds 1"
-	}
-	return m
 }
 
 // A runner takes a fleet through the steps of a case.
 type runner struct {
-	Fleet
-	driver.Result
+	rig.Run
 	app      app
 	builds   []build
 	programs []*program
 	running  [Nodes]int // builds
 	objects  []*object
-	copies   int // that were tried
-	letters  int // that must arrive
+	copies   int       // that were tried
+	letters  int       // that must arrive
+	calmFrom time.Time // when the last fault has stopped making calls fail
 }
 
-func (t Target) run(c *Case, seed uint64) driver.Result {
-	r := &runner{Result: driver.NewResult(), objects: []*object{{name: objectNames[0]}, {name: objectNames[1]}}}
+func run(t rig.Target, c *Case, seed uint64) driver.Result {
+	r := &runner{objects: []*object{{name: objectNames[0]}, {name: objectNames[1]}}}
 	for _, b := range c.builds {
 		r.addBuild(b)
 	}
-	types := func(node int) []group.Type { return []group.Type{r.programs[r.running[node]].Type} }
-	err := t(seed, types, append(slices.Clone(objectNames), inboxName), func(fleet Fleet) {
-		r.Fleet = fleet
-		for _, s := range c.steps {
-			if r.goesOn() {
-				r.note("%v", s)
-				r.do(s)
-			}
-		}
-		r.finish()
-		r.goesOn()
-	})
-	if err != nil {
-		r.Violate(driver.Violationf("the fleet does not start", "%v", err))
+	config := rig.Config{
+		Zones: Nodes, Names: append(slices.Clone(objectNames), inboxName),
+		Types: func(zone int) []group.Type { return []group.Type{r.programs[r.running[zone]].Type} },
 	}
-	return r.Result
+	return rig.Play(&r.Run, t, seed, config, r, c.steps)
 }
+
+func (r *runner) Begin() { r.calmFrom = r.Now() }
 
 func (r *runner) addBuild(b build) (number int) {
 	r.builds, r.programs = append(r.builds, b), append(r.programs, r.app.newProgram(len(r.builds), b))
@@ -93,13 +74,6 @@ func (r *runner) addBuild(b build) (number int) {
 
 func (r *runner) note(format string, args ...any) {
 	r.Trace = append(r.Trace, fmt.Sprintf("%.400s", fmt.Sprintf(format, args...)))
-}
-
-func (r *runner) goesOn() bool {
-	if err := r.Err(); err != nil {
-		r.Violate(driver.Violationf("a check of the fleet has failed", "%v", err))
-	}
-	return r.Passing()
 }
 
 func (r *runner) nodes() []build {
@@ -112,11 +86,15 @@ func (r *runner) allow(nodes []build) {
 	}
 }
 
-func (r *runner) do(s step) {
+func (r *runner) Step(s step) {
+	r.note("%v", s)
 	o := r.objects[s.Object%len(r.objects)]
 	switch s.Do {
 	case deploy:
 		r.deploy(s.Build, s.Nodes...)
+	case fault:
+		r.Disturb(s.Seed)
+		r.calmFrom = r.Now().Add(faultTime)
 	case lead:
 		r.Lead(o.name, s.Nodes[0])
 	case wait:
@@ -150,11 +128,7 @@ func (r *runner) deploy(number int, nodes ...int) {
 
 // call makes a call and checks its answer. It returns the error of a call that has changed nothing.
 func (r *runner) call(o *object, c call, query bool) (a answer, err error) {
-	operation := r.programs[0].command
-	if query {
-		operation = r.programs[0].query
-	}
-	r.Operate(func(ctx context.Context, n *fleet.Node) { a, err = operation.Call(ctx, n, o.name, c) })
+	a, err = r.send(o, c, query)
 	r.Calls++
 	r.allow(r.nodes())
 	switch {
@@ -162,6 +136,7 @@ func (r *runner) call(o *object, c call, query bool) (a answer, err error) {
 		r.GiveUp("a call has an unknown outcome")
 		fallthrough
 	case err != nil:
+		r.Allow(refused)
 		r.note("  %s: %v", o.name, err)
 		return a, err
 	}
@@ -178,16 +153,16 @@ func (r *runner) call(o *object, c call, query bool) (a answer, err error) {
 // insist makes a call. If nothing explains a refusal, it must not last. If the key has changed, the refusal must come.
 func (r *runner) insist(o *object, c call, query bool) (a answer) {
 	a, err := r.call(o, c, query)
-	for tries := 0; err != nil && r.mustServe(o, err) && r.goesOn(); tries++ {
+	for tries := 0; err != nil && r.mustServe(o, err) && r.GoesOn(); tries++ {
 		if tries == 5 {
-			r.Violate(driver.Violationf("a call is refused for good", "%s in %s: %v", c.Do, o.name, err))
+			r.Fail("a call is refused for good", "%s in %s: %v", c.Do, o.name, err)
 		}
 		r.Wait(3 * time.Second)
 		a, err = r.call(o, c, query)
 	}
-	for tries := 0; c.Do == get && err == nil && !a.Lacks && r.uniform() && o.misfits(r.builds[a.Build]) && r.goesOn(); tries++ {
+	for tries := 0; c.Do == get && err == nil && !a.Lacks && r.uniform() && o.misfits(r.builds[a.Build]) && r.GoesOn(); tries++ {
 		if tries == 5 {
-			r.Violate(driver.Violationf("a changed key of a large table is not noticed", "in %s", o.name))
+			r.Fail("a changed key of a large table is not noticed", "in %s", o.name)
 		}
 		r.Wait(time.Second)
 		a, err = r.call(o, c, query)
@@ -221,7 +196,7 @@ func (r *runner) unblock() {
 			if it.A != skippedByOperator {
 				continue
 			}
-			r.Operate(func(ctx context.Context, n *fleet.Node) {
+			r.Operate(func(ctx context.Context, n rig.Node) {
 				if n.SkipItem(ctx, view.ConsumerItem{Group: o.name, Consumer: "export", Item: it.position.String()}) == nil {
 					r.note("  %s: item %s is skipped", o.name, it.position)
 				}
@@ -237,9 +212,10 @@ func (r *runner) copy(o *object) {
 	}
 	name, selection := objectNames[2+r.copies], view.Selection{Names: []string{o.name}}
 	r.copies++
+	r.awaitCalm() // the model would not know whether an interrupted restore has made the copy
 	var file bytes.Buffer
 	var err error
-	r.Operate(func(ctx context.Context, n *fleet.Node) {
+	r.Operate(func(ctx context.Context, n rig.Node) {
 		_, err = n.Backup(ctx, &file, view.BackupOptions{Selection: selection})
 	})
 	r.allow(r.nodes())
@@ -251,7 +227,7 @@ func (r *runner) copy(o *object) {
 		copied.items[i].owed = copied.items[i].owed && !taken[copied.items[i].Price]
 	}
 	if err == nil {
-		r.Operate(func(ctx context.Context, n *fleet.Node) {
+		r.Operate(func(ctx context.Context, n rig.Node) {
 			_, err = n.Restore(ctx, &file, view.RestoreOptions{Selection: selection, As: name})
 		})
 	}

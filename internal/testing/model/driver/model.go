@@ -4,7 +4,6 @@
 package driver
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 )
@@ -12,8 +11,10 @@ import (
 // A Model compares the product with a specification. C is the type of its cases, usually a pointer.
 type Model[C fmt.Stringer] struct {
 	Name string // the --target of fleetsim
-	// Repeat is the command that repeats a case, with %d for its seed. It defaults to Fleetsim(Name).
-	Repeat string
+	// Focus has the flag of fleetsim that restricts the cases to some themes or features, if they are restricted.
+	Focus string
+	// GivesUp is how many of 1,000 cases the model may give up, beyond the first few.
+	GivesUp int
 	// Generate returns the case of a seed, which is always the same.
 	Generate func(seed uint64) C
 	// Run runs a case without changing it.
@@ -26,11 +27,15 @@ type Model[C fmt.Stringer] struct {
 type Runner interface {
 	fmt.Stringer
 	Try(seed uint64) *Finding
+	newTally() *tally
 }
 
-// Fleetsim returns the command that runs a target, with %d for the seed.
-func Fleetsim(target string) string {
-	return "go run ./cmd/fleetsim --level model --target " + target + " --seed %d"
+// Theme returns the Focus for some themes, which may be empty.
+func Theme[T ~string](only T) string {
+	if only == "" {
+		return ""
+	}
+	return "--theme " + string(only)
 }
 
 func (m Model[C]) String() string { return m.Name }
@@ -38,10 +43,11 @@ func (m Model[C]) String() string { return m.Name }
 // Try runs the case of a seed.
 func (m Model[C]) Try(seed uint64) *Finding {
 	c := m.Generate(seed)
+	repeat := fmt.Sprintf("go run ./cmd/fleetsim --level model --target %s --seed %d %s", m.Name, seed, m.Focus)
 	return &Finding{
 		Result: m.Run(c, seed), Case: c,
 		title:  fmt.Sprintf("%s, seed %d", m.Name, seed),
-		repeat: fmt.Sprintf(cmp.Or(m.Repeat, Fleetsim(m.Name)), seed),
+		repeat: strings.TrimSpace(repeat),
 		run:    func() Result { return m.Run(c, seed) },
 		reduce: func(s *Shrinker) { m.Reduce(s, c) },
 	}
@@ -59,12 +65,6 @@ func Violationf(kind, format string, args ...any) *Violation {
 }
 
 func (v *Violation) Error() string { return v.Kind + ": " + v.Detail }
-
-// An Allowance is a reason to accept something that a model cannot check. A run may use it Burst times, plus PerMille times in 1,000 calls.
-type Allowance struct {
-	Reason          string
-	Burst, PerMille int
-}
 
 // A Result says how a case went. The first violation, or giving up, ends the case.
 type Result struct {

@@ -25,7 +25,7 @@ type Search struct {
 func (s Search) Run(ctx context.Context, out io.Writer, models ...Runner) (passed bool) {
 	r := &running{Search: s, out: out}
 	for _, m := range models {
-		r.tallies = append(r.tallies, &tally{model: m, allowed: make(map[Allowance]int)})
+		r.tallies = append(r.tallies, m.newTally())
 	}
 	var others sync.WaitGroup
 	for range s.Workers - 1 {
@@ -88,6 +88,7 @@ func (r *running) record(t *tally, f *Finding, took time.Duration) {
 		t.allowed[a] += n
 	}
 	if f.Undecided != "" {
+		t.allowed[t.givingUp]++
 		t.undecided = append(t.undecided, fmt.Sprintf("    gave up %s: %s\n", f.title, f.Undecided))
 	}
 	if f.Violation != nil && r.failure == nil {
@@ -100,11 +101,18 @@ func (r *running) record(t *tally, f *Finding, took time.Duration) {
 // A tally has the totals of one model.
 type tally struct {
 	model     Runner
+	focused   bool
+	givingUp  Allowance
 	seeds     uint64
 	calls     int
 	took      time.Duration
 	allowed   map[Allowance]int
 	undecided []string // a line for each case that was given up
+}
+
+func (m Model[C]) newTally() *tally {
+	givingUp := Allowance{Reason: "the model gives up a case", Of: Cases, Burst: 3, PerMille: m.GivesUp, Focused: 250}
+	return &tally{model: m, focused: m.Focus != "", givingUp: givingUp, allowed: make(map[Allowance]int)}
 }
 
 // report prints the totals, and reports whether they are within their caps.
@@ -115,15 +123,15 @@ func (t *tally) report(out io.Writer, first uint64) (within bool) {
 	if !within {
 		fmt.Fprintf(out, "%v has not passed, because no seed has run: allow more time\n", t.model)
 	}
-	if len(t.undecided) > int(t.seeds/4) {
+	if len(t.undecided) > int(t.seeds/4) { // the burst of the allowance could excuse all of a short search
 		fmt.Fprintf(out, "%v has not passed, because the model gave up more than a quarter of its seeds\n", t.model)
 		within = false
 	}
 	for _, a := range slices.SortedFunc(maps.Keys(t.allowed), func(a, b Allowance) int { return cmp.Compare(a.Reason, b.Reason) }) {
-		limit := a.Burst + a.PerMille*t.calls/1000
-		fmt.Fprintf(out, "%8d of at most %d: %s\n", t.allowed[a], limit, a.Reason)
-		if t.allowed[a] > limit {
-			fmt.Fprintf(out, "%v has not passed, because this allowance has exceeded its cap: %s\n", t.model, a.Reason)
+		line, err := a.Check(t.allowed[a], map[string]int{Calls: t.calls, Cases: int(t.seeds)}, t.focused)
+		fmt.Fprint(out, line)
+		if err != nil {
+			fmt.Fprintf(out, "%v has not passed, because %v\n", t.model, err)
 			within = false
 		}
 	}

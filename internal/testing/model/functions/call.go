@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 // A record says how a call has gone.
@@ -32,20 +33,17 @@ type observation struct {
 	at     int64
 }
 
-var (
-	errCrashed = errors.New("the caller's node has crashed")
-	errGivesUp = errors.New("the function gives up")
-)
+var errGivesUp = errors.New("the function gives up")
 
 // callTimeout is far longer than any call should take.
 func (r *runner) callTimeout(c call) time.Duration {
 	return 20*time.Second + time.Duration(c.size())*r.RoundTrip
 }
 
-func (r *runner) makeCall(n Node, caller int, c call) *record {
+func (r *runner) makeCall(n rig.Node, caller int, c call) *record {
 	ctx, cancel := scheduler.WithTimeout(context.Background(), n.Exec, r.callTimeout(c))
 	defer cancel()
-	rec := &record{call: c, id: len(r.records) + 1, caller: caller, node: n.Name(), from: r.tick(), err: errCrashed}
+	rec := &record{call: c, id: len(r.records) + 1, caller: caller, node: n.Name(), from: r.tick(), err: rig.ErrCrashed}
 	r.records = append(r.records, rec)
 	elections := r.Elections()
 	defer func() { rec.to, rec.sawElection = r.tick(), r.Elections() > elections }() // also after a crash
@@ -70,7 +68,7 @@ func (r *runner) makeCall(n Node, caller int, c call) *record {
 	return rec
 }
 
-func (r *runner) runFunction(ctx context.Context, n Node, tx group.Caller, rec *record) error {
+func (r *runner) runFunction(ctx context.Context, n rig.Node, tx group.Caller, rec *record) error {
 	var owners [maxKeys]object
 	var ended [maxObjects]bool
 	for i := 0; i < len(rec.ops); i++ {
@@ -90,7 +88,7 @@ func (r *runner) runFunction(ctx context.Context, n Node, tx group.Caller, rec *
 		}
 		ended[o.object] = o.End && a.Refusal == ""
 		if len(rec.runs) == 1 {
-			n.sleep(o.pause)
+			sleep(n, o.pause)
 		}
 		next := o.ifNo
 		if a.yes(o.verb) {
@@ -112,7 +110,7 @@ func (r *runner) prefix() string         { return fmt.Sprint("r", r.round.number
 func (r *runner) nameOf(o object) string { return r.prefix() + "/" + o.String() }
 
 // observe runs an operation, and records its answer.
-func (r *runner) observe(ctx context.Context, n Node, c group.Caller, rec *record, o op) (a answer, err error) {
+func (r *runner) observe(ctx context.Context, n rig.Node, c group.Caller, rec *record, o op) (a answer, err error) {
 	t, name := r.typeOf(o.object), r.nameOf(o.object)
 	switch o.verb {
 	case read:
@@ -144,7 +142,7 @@ func (r *runner) ownerOf(ctx context.Context, c group.Caller, k key) (owner obje
 	return owner, err
 }
 
-func (r *runner) transact(ctx context.Context, n Node, rec *record) error {
+func (r *runner) transact(ctx context.Context, n rig.Node, rec *record) error {
 	var steps []group.Step
 	for _, o := range rec.ops {
 		if t := r.typeOf(o.object); o.verb == read {

@@ -13,6 +13,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 // A Case is a fleet, and some rounds of calls.
@@ -24,10 +26,8 @@ type Case struct {
 
 // A Layout describes a fleet and its network.
 type Layout struct {
-	Nodes     int
-	RoundTrip time.Duration
-	// Steady means that every round trip takes about that long, and that nothing fails. Otherwise it is only the mean.
-	Steady bool
+	Nodes int
+	rig.Network
 }
 
 // A round has objects and keys of its own, so its history can be checked and read without the other rounds.

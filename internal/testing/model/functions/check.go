@@ -16,10 +16,10 @@ var afterFault = driver.Allowance{Reason: "a call fails soon after a fault", Bur
 // check looks for a serial order of the round's calls.
 func (r *runner) check() {
 	if stuck, w := r.order(nil); stuck != nil {
-		r.fail("the calls have no serial order", "the longest order leads to%v, and cannot go on to\n    %s", w, stuck.What)
+		r.Fail("the calls have no serial order", "the longest order leads to%v, and cannot go on to\n    %s", w, stuck.What)
 	} else if posts := r.knownPosts(); len(posts) > 0 {
 		if stuck, w := r.order(posts); stuck != nil {
-			r.fail("an object's time or index goes backward", "the longest order leads to%v, and cannot go on to\n    %s",
+			r.Fail("an object's time or index goes backward", "the longest order leads to%v, and cannot go on to\n    %s",
 				w, stuck.What)
 		}
 	}
@@ -34,11 +34,11 @@ func (r *runner) checkError(rec *record) {
 	switch {
 	case rec.err == nil:
 	case !group.IsTemporary(rec.err) && !errors.Is(rec.err, rpc.ErrClosed) && group.OutcomeOf(rec.err) != group.Unknown:
-		r.fail("a call fails with an error that is not temporary", "%v", rec)
+		r.Fail("a call fails with an error that is not temporary", "%v", rec)
 	case r.start.Add(time.Duration(rec.from)).Before(r.calmFrom):
 		r.Allow(afterFault)
 	default:
-		r.fail("a call fails in a healthy fleet", "%v", rec)
+		r.Fail("a call fails in a healthy fleet", "%v", rec)
 	}
 }
 
@@ -86,7 +86,7 @@ func (r *runner) knownPosts() map[int]post {
 		for _, s := range rec.seen {
 			for _, p := range s.answer.Posts {
 				if other, known := posts[p.ID]; known && other != p {
-					r.fail("a command stores another time or index than it returns", "%v and %v", other, p)
+					r.Fail("a command stores another time or index than it returns", "%v and %v", other, p)
 				}
 				posts[p.ID] = p
 			}

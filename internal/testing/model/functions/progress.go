@@ -57,7 +57,7 @@ func (r *runner) checkProgress() {
 		case mayCheckAgain && took <= r.limit(trips+tripsPerCheck*len(rec.ops)):
 			r.Allow(secondCheck)
 		default:
-			r.fail("a call takes too long", "%v, or %d round trips, where the limit is %v:\n    %v",
+			r.Fail("a call takes too long", "%v, or %d round trips, where the limit is %v:\n    %v",
 				took, took/r.RoundTrip, limit, rec)
 		}
 	}
@@ -116,7 +116,7 @@ func (r *runner) checkStalls() {
 		case took <= r.limit(hidden) && r.Allowed[hiddenRerun] == 0:
 			r.Allow(hiddenRerun)
 		default:
-			r.fail("all calls stall", "the calls %v get no answer from %s to %s ms, where the limit is %v",
+			r.Fail("all calls stall", "the calls %v get no answer from %s to %s ms, where the limit is %v",
 				waiting, clock(from), clock(to), limit)
 		}
 	}

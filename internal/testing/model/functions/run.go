@@ -6,56 +6,34 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
-// A Node is the one on which a job runs.
-type Node struct {
-	*fleet.Node
-	Exec scheduler.Exec
-}
-
-func (n Node) sleep(d time.Duration) {
+func sleep(n rig.Node, d time.Duration) {
 	if d > 0 {
 		_ = scheduler.Sleep(context.Background(), n.Exec, d) // the context never ends
 	}
 }
 
-// A Fleet is the product under test. It runs one piece of work at a time.
-type Fleet interface {
-	Now() time.Time
-	Wait(time.Duration)
-	// Err returns an error if a check of the fleet itself has failed.
-	Err() error
-	// Start begins each job on any node. If the node crashes, the job stops where it is.
-	Start(jobs ...func(Node)) (wait func())
-	// Lead tries to make a node the leader of a group.
-	Lead(name string, node int)
-	// Elections counts the leaders that all groups have had after their first ones.
-	Elections() int64
-	// Fail begins a fault of the network, a process or a disk, which ends by itself.
-	Fail(seed uint64)
-}
-
-// A Target starts a fleet, calls use, and ends the fleet.
-type Target func(seed uint64, l Layout, types []group.Type, use func(Fleet)) error
-
 // New returns the model whose fleets have uneven delays and faults. Unless only is empty, its cases have just these
 // themes, which are separated by commas.
-func New(t Target, only string) driver.Model[*Case] { return t.model("functions", false, only) }
+func New(t rig.Target, only string) driver.Model[*Case] { return newModel(t, "functions", false, only) }
 
 // NewProgress is like New, but its fleets are healthy, and it also checks how long each call takes.
-func NewProgress(t Target, only string) driver.Model[*Case] { return t.model("progress", true, only) }
+func NewProgress(t rig.Target, only string) driver.Model[*Case] {
+	return newModel(t, "progress", true, only)
+}
 
-func (t Target) model(name string, steady bool, only string) driver.Model[*Case] {
+func newModel(t rig.Target, name string, steady bool, only string) driver.Model[*Case] {
 	return driver.Model[*Case]{
 		Name:     name,
-		Repeat:   driver.Fleetsim(name) + when(only != "", " --theme ", only),
+		Focus:    driver.Theme(only),
+		GivesUp:  5,
 		Generate: func(seed uint64) *Case { return generate(seed, steady, only) },
-		Run:      t.run,
+		Run:      func(c *Case, seed uint64) driver.Result { return run(t, c, seed) },
 		Reduce: func(s *driver.Shrinker, c *Case) {
 			driver.Cut(s, &c.rounds, nil)
 			if len(c.rounds) == 0 {
@@ -73,9 +51,8 @@ func (t Target) model(name string, steady bool, only string) driver.Model[*Case]
 
 // A runner takes a fleet through the rounds of a case.
 type runner struct {
-	Fleet
+	rig.Run
 	Layout
-	driver.Result
 	app
 	calmFrom time.Time // when the last fault has stopped making calls fail
 	history
@@ -92,37 +69,29 @@ type history struct {
 	returned bool    // a function has returned to its caller
 }
 
-func (t Target) run(c *Case, seed uint64) driver.Result {
-	r := &runner{Layout: c.Layout, Result: driver.NewResult(), app: newApp(c.shards)}
+func run(t rig.Target, c *Case, seed uint64) driver.Result {
+	r := &runner{Layout: c.Layout, app: newApp(c.shards)}
 	if len(c.rounds) == 0 {
-		r.GiveUp("there is no such theme")
-		return r.Result
+		return driver.Result{Undecided: "there is no such theme"}
 	}
-	err := t(seed, c.Layout, []group.Type{r.onDemand.Definition, r.manual.Definition}, func(f Fleet) {
-		r.Fleet = f
-		r.Start(r.awaitIndex)()
-		for _, next := range c.rounds {
-			if r.Passing() {
-				r.play(next)
-			}
-		}
-	})
-	if err != nil {
-		r.fail("the fleet does not start", "%v", err)
+	config := rig.Config{
+		Zones: c.Nodes, Network: c.Network, ManyGroups: true,
+		Types: func(int) []group.Type { return []group.Type{r.onDemand.Definition, r.manual.Definition} },
 	}
-	return r.Result
+	return rig.Play(&r.Run, t, seed, config, r, c.rounds)
 }
 
-func (r *runner) awaitIndex(n Node) {
+func (r *runner) Begin() { r.StartLong(r.awaitIndex)() }
+
+// Finish has nothing to check, since each round is checked by itself.
+func (r *runner) Finish() {}
+
+func (r *runner) awaitIndex(_ context.Context, n rig.Node) {
 	ctx, cancel := scheduler.WithTimeout(context.Background(), n.Exec, time.Minute)
 	defer cancel()
 	if err := r.byKey.CatchUp(ctx, n.Node); err != nil {
-		r.fail("the index does not get ready", "%v", err)
+		r.Fail("the index does not get ready", "%v", err)
 	}
-}
-
-func (r *runner) fail(kind, format string, args ...any) {
-	r.Violate(driver.Violationf(kind, format, args...))
 }
 
 // tick returns the nanoseconds since the start of the round, and never the same twice.
@@ -131,22 +100,20 @@ func (r *runner) tick() int64 {
 	return r.last
 }
 
-func (r *runner) play(next *round) {
+func (r *runner) Step(next *round) {
 	r.history = history{round: next, start: r.Now()}
-	r.Start(r.caller(0, next.setup))()
-	var jobs []func(Node)
+	r.StartLong(r.caller(0, next.setup))()
+	var jobs []rig.Job
 	for i, calls := range next.callers {
 		jobs = append(jobs, r.caller(i+1, calls))
 	}
-	wait := r.Start(jobs...)
+	wait := r.StartLong(jobs...)
 	if next.fault != 0 {
 		r.disturb(rand.New(rand.NewPCG(next.fault, 0)))
 	}
 	wait()
 	r.surveyAll()
-	if err := r.Err(); err != nil {
-		r.fail("a check of the fleet has failed", "%v", err)
-	}
+	r.GoesOn() // a failed check of the fleet takes precedence
 	r.check()
 	if r.Steady {
 		r.checkProgress()
@@ -161,17 +128,17 @@ func (r *runner) play(next *round) {
 	}
 }
 
-func (r *runner) caller(number int, calls []call) func(Node) {
+func (r *runner) caller(number int, calls []call) rig.Job {
 	const longestCue = 300 // round trips
-	return func(n Node) {
+	return func(_ context.Context, n rig.Node) {
 		for _, c := range calls {
 			for waited, cues := 0, r.cues; c.cued && cues == r.cues && waited < longestCue; waited++ {
-				n.sleep(r.RoundTrip)
+				sleep(n, r.RoundTrip)
 			}
 			if c.background && r.returned {
 				return
 			}
-			n.sleep(c.delay)
+			sleep(n, c.delay)
 			r.makeCall(n, number, c)
 		}
 	}
@@ -186,7 +153,7 @@ func (r *runner) disturb(random *rand.Rand) {
 		if random.IntN(4) == 0 {
 			r.Lead(r.nameOf(object(1+random.IntN(3))), random.IntN(r.Nodes))
 		} else {
-			r.Fail(random.Uint64())
+			r.Disturb(random.Uint64())
 		}
 	}
 	r.calmFrom = r.Now().Add(faultTime)
@@ -211,15 +178,15 @@ func (r *runner) surveyAll() {
 	}
 	for until := r.Now().Add(4 * faultTime); len(ops) > 0 && r.Err() == nil; {
 		if r.Now().After(until) {
-			r.fail("the fleet does not heal", "%v keeps failing", ops[0])
+			r.Fail("the fleet does not heal", "%v keeps failing", ops[0])
 			return
 		}
-		r.Start(func(n Node) {
+		r.StartLong(func(_ context.Context, n rig.Node) {
 			for len(ops) > 0 && r.makeCall(n, 0, single(ops[0])).err == nil {
 				ops = ops[1:]
 			}
 			if len(ops) > 0 {
-				n.sleep(3 * time.Second)
+				sleep(n, 3*time.Second)
 			}
 		})()
 	}

@@ -41,7 +41,8 @@ func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 func generate(seed uint64, steady bool, only string) *Case {
 	const rounds = 8
 	r := rand.New(rand.NewPCG(seed, 0x66756e6373))
-	c := &Case{Layout: Layout{Nodes: pick(r, 3, 4, 5, 5, 6, 7), Steady: steady}, shards: pick(r, 1, 2, 4)}
+	c := &Case{Layout: Layout{Nodes: pick(r, 3, 4, 5, 5, 6, 7)}, shards: pick(r, 1, 2, 4)}
+	c.Steady = steady
 	c.RoundTrip = pick[time.Duration](r, 1, 4, 10) * time.Millisecond
 	if steady {
 		c.RoundTrip = pick[time.Duration](r, 1, 1, 1, 2, 4, 10, 30, 70) * time.Millisecond

@@ -39,13 +39,13 @@ func (r *runner) tally(began int64, kind string, err error) {
 	case !r.ready && errors.Is(err, group.ErrStateMismatch):
 		r.Allow(duringDeploy)
 	case !group.IsTemporary(err) && !errors.Is(err, rpc.ErrClosed) && group.OutcomeOf(err) != group.Unknown:
-		r.fail("a call fails with an error that is not temporary", "%s: %v", kind, err)
+		r.Fail("a call fails with an error that is not temporary", "%s: %v", kind, err)
 	case !r.ready:
 		r.Allow(duringDeploy)
 	case began < r.shaken+int64(calmAfter):
 		r.Allow(afterFault)
 	default:
-		r.fail("a call fails in a healthy fleet", "%s: %v", kind, err)
+		r.Fail("a call fails in a healthy fleet", "%s: %v", kind, err)
 	}
 }
 
@@ -79,7 +79,7 @@ func (r *runner) committed() map[*change]*version {
 			inFleet = again // a change may run once in the former fleet, and once in the restored one
 		}
 		if inFleet[v.change] != nil {
-			r.fail("a command is applied twice", "%v", v.change)
+			r.Fail("a command is applied twice", "%v", v.change)
 		}
 		inFleet[v.change] = v
 	}
@@ -121,7 +121,7 @@ func (r *runner) check() {
 	case !decided:
 		r.GiveUp("the calls have too many orders")
 	case stuck != nil:
-		r.fail(stuck.Kind, "from %s to %s: %s; the search has ended where%v", clock(stuck.From), clock(stuck.To), stuck.What, w)
+		r.Fail(stuck.Kind, "from %s to %s: %s; the search has ended where%v", clock(stuck.From), clock(stuck.To), stuck.What, w)
 	}
 }
 
@@ -134,12 +134,12 @@ func (r *runner) addCall(c *call, made map[*change]*version) {
 	}
 	switch {
 	case len(versions) == 0 && c.applied != 0:
-		r.fail("an edit is lost", "%v", c)
+		r.Fail("an edit is lost", "%v", c)
 	case len(versions) == 0:
 	case c.refused:
-		r.fail("a call that has failed is applied", "%v", c)
+		r.Fail("a call that has failed is applied", "%v", c)
 	case c.script == nil && len(versions) < len(c.changes):
-		r.fail("a transaction is applied in part", "%v", c)
+		r.Fail("a transaction is applied in part", "%v", c)
 	default:
 		r.addChange(c, c.began, c.String(), versions...)
 	}
@@ -169,7 +169,7 @@ func (r *runner) addChange(c *call, from int64, what string, versions ...*versio
 func (r *runner) checkFollowUp(f *change, made map[*change]*version) {
 	cause := made[f.cause]
 	if cause == nil {
-		r.fail("a timer or a message of a failed command runs", "%v", f)
+		r.Fail("a timer or a message of a failed command runs", "%v", f)
 		return
 	}
 	r.Counts["timers and messages"]++
@@ -179,7 +179,7 @@ func (r *runner) checkFollowUp(f *change, made map[*change]*version) {
 		}
 		earlier := e.cause == f.cause && e.id < f.id || e.cause != f.cause && e.after+f.after == 0 && cause.follows(made[e.cause])
 		if earlier && made[e].follows(made[f]) && !(e.after > 0 && e.putOff && r.Allow(timerPutOff)) {
-			r.fail("timers or messages run out of order", "%v runs before %v", f, e)
+			r.Fail("timers or messages run out of order", "%v runs before %v", f, e)
 		}
 	}
 }

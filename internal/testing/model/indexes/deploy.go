@@ -130,7 +130,7 @@ func (r *runner) heal() {
 		r.survey()
 		var failures []error
 		for _, x := range p.unique() {
-			failures = append(failures, r.try(func(ctx context.Context, n Node) error { return r.lookUp(ctx, n, p, lookup{index: x, key: 1}) }))
+			failures = append(failures, r.Try(func(ctx context.Context, n Node) error { return r.lookUp(ctx, n, p, lookup{index: x, key: 1}) }))
 			if all := r.present.duplicates(x, new(world)); len(all) > 0 {
 				r.Counts["duplicates that an index has found"]++
 				failures = append(failures, fmt.Errorf("%v has duplicates", x), r.empty(all[1:]))
@@ -150,7 +150,7 @@ func (r *runner) heal() {
 
 // empty deletes rows, and clears slugs.
 func (r *runner) empty(all []place) error {
-	return r.try(func(ctx context.Context, n Node) (err error) {
+	return r.Try(func(ctx context.Context, n Node) (err error) {
 		for _, at := range all {
 			err = errors.Join(err, r.write(ctx, n, r.programs[0], &call{changes: []*change{r.newChange(at.object, row{ID: at.slot})}}))
 		}

@@ -109,7 +109,7 @@ func (r *runner) sendEdit(ctx context.Context, n Node, p *program, c *call) erro
 	case err == nil:
 		return fmt.Errorf("%s: %w", outcome.Problems[0].Message, ctx.Err())
 	case errors.Is(err, group.ErrDuplicate) && outcome.Problems[0].Retry, group.IsTemporary(err) && !outcome.Problems[0].Retry:
-		r.fail("an operator is told the wrong thing about a retry", "%+v for %v", outcome.Problems[0], err)
+		r.Fail("an operator is told the wrong thing about a retry", "%+v for %v", outcome.Problems[0], err)
 	}
 	return err
 }

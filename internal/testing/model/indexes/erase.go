@@ -27,7 +27,7 @@ func (r *runner) erase() {
 	r.survey()
 	r.eachEntry(func(shard string, at globalindex.Place) {
 		if !r.hasRowFor(shard, at) {
-			r.fail("an erase leaves a deleted key in an index", "%s has %v", shard, at)
+			r.Fail("an erase leaves a deleted key in an index", "%s has %v", shard, at)
 		}
 	})
 }

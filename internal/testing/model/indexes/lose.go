@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 // The steps here replace objects without a command. The model must know what these had before, so they rest first, and callers change only other objects.
@@ -173,7 +174,7 @@ func (r *runner) restore(file *bytes.Buffer, options view.RestoreOptions, faulty
 	r.await("a restore", func() error {
 		if err != nil && !isConflict(err) {
 			r.Counts["restores that were repeated"]++
-			err = r.try(job)
+			err = r.Try(job)
 		}
 		if isConflict(err) {
 			return nil
@@ -231,14 +232,14 @@ func (r *runner) restoreCopy() {
 	r.beside(time.Second, func() {
 		r.shake()
 		if err := r.restore(s.file, view.RestoreOptions{Selection: s.selection, As: name}, r.tossUp()); err != nil {
-			r.fail("the restore of a copy fails", "%v", err)
+			r.Fail("the restore of a copy fails", "%v", err)
 		}
 		r.insist("the writes of a copy", func(ctx context.Context, n Node) (err error) {
 			for key := 1; key <= r.Keys && err == nil; key++ {
 				_, err = r.programs[0].put.Call(ctx, n, name, row{ID: slots + key, Code: key, Alias1: key, Rank: key})
 			}
 			if errors.Is(err, group.ErrDuplicate) {
-				r.fail("a copy is refused a key", "%v", err)
+				r.Fail("a copy is refused a key", "%v", err)
 			}
 			return err
 		})
@@ -246,7 +247,7 @@ func (r *runner) restoreCopy() {
 	r.startCallers(allObjects, false, 0)()
 	r.eachEntry(func(shard string, at globalindex.Place) {
 		if at.Object == name {
-			r.fail("a copy is in an index", "%s has %v", shard, at)
+			r.Fail("a copy is in an index", "%s has %v", shard, at)
 		}
 	})
 }
@@ -269,7 +270,7 @@ func (r *runner) restoreFleet() {
 	r.shake()
 	began := r.now()
 	if err := r.restore(file, view.RestoreOptions{}, r.Interrupts); err != nil {
-		r.fail("the restore of a fleet fails", "%v", err)
+		r.Fail("the restore of a fleet fails", "%v", err)
 	}
 	if transacts {
 		r.Wait(calmAfter)
@@ -300,7 +301,7 @@ func (r *runner) recoverObject() {
 	r.survey()
 	r.Pause(nodes[1], awayFor)
 	r.Pause(nodes[2], awayFor)
-	began, err := r.now(), errCrashed
+	began, err := r.now(), rig.ErrCrashed
 	wait := r.Start(func(_ context.Context, n Node) {
 		ctx, cancel := n.Undoer.Exec.WithTimeout(context.Background(), awayFor-10*time.Second)
 		defer cancel()
@@ -309,7 +310,7 @@ func (r *runner) recoverObject() {
 			func() error { return n.Recover(ctx, objectNames[object], objectNames[object]) },
 		} {
 			for err = do(); err != nil && ctx.Err() == nil; err = do() {
-				n.Sleep(ctx, 2*time.Second)
+				n.Undoer.Exec.Sleep(ctx, 2*time.Second)
 			}
 		}
 	})

@@ -76,7 +76,7 @@ func (r *runner) migrate() {
 	r.heal()
 	for _, name := range r.allShards() {
 		if kind == keepsKeys && !slices.Contains(before, name) {
-			r.fail("an index is built again despite SameKeysSince", "%s is none of %v", name, before)
+			r.Fail("an index is built again despite SameKeysSince", "%s is none of %v", name, before)
 		}
 	}
 	if old != nil {

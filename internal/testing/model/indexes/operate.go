@@ -71,7 +71,7 @@ func (r *runner) stopShard() {
 			_ = r.write(ctx, n, r.programs[0], &call{changes: []*change{taking}})
 		}, func(ctx context.Context, n Node) {
 			if err := r.write(ctx, n, r.programs[0], &call{changes: []*change{keyless}}); err != nil {
-				r.fail("a write that takes no key fails while a shard is down", "%v: %v", keyless, err)
+				r.Fail("a write that takes no key fails while a shard is down", "%v: %v", keyless, err)
 			}
 			r.Counts["writes while a shard is down"]++
 		}))
@@ -87,7 +87,7 @@ func (r *runner) stopShard() {
 
 func (r *runner) rebuild() {
 	name, shards := pick(r.random, codes, codes, codes, aliases, slugs, ranks, ranks), r.random.IntN(4)
-	r.note("  %s in %d shards: %v", name, shards, r.try(func(ctx context.Context, n Node) error { return n.RebuildIndex(ctx, typeName, name, shards) }))
+	r.note("  %s in %d shards: %v", name, shards, r.Try(func(ctx context.Context, n Node) error { return n.RebuildIndex(ctx, typeName, name, shards) }))
 }
 
 // drop rolls all nodes back, and drops the unique indexes. The callers then make duplicates.
@@ -100,7 +100,7 @@ func (r *runner) drop() {
 					p.to = min(p.to, r.now())
 				}
 			}
-			r.note("  %s: %v", x.name, r.try(func(ctx context.Context, n Node) error { return n.DropIndex(ctx, typeName, x.name) }))
+			r.note("  %s: %v", x.name, r.Try(func(ctx context.Context, n Node) error { return n.DropIndex(ctx, typeName, x.name) }))
 		}
 	})
 	r.startCallers(allObjects, false, 0)()
@@ -111,7 +111,7 @@ func (r *runner) verify(x index) {
 	r.insist("the check of "+x.String(), func(ctx context.Context, n Node) error {
 		found, err := n.VerifyIndex(ctx, typeName, x.name)
 		if err == nil && !found.OK() {
-			r.fail("an index differs from the rows", "%v: %+v", x, found)
+			r.Fail("an index differs from the rows", "%v: %+v", x, found)
 		}
 		return err
 	})
@@ -120,7 +120,7 @@ func (r *runner) verify(x index) {
 func (r *runner) removeShard() {
 	if name := r.anyShard(); name != "" {
 		r.shake()
-		r.note("  %s: %v", name, r.try(func(ctx context.Context, n Node) error { return n.RemoveConsensusGroup(ctx, name) }))
+		r.note("  %s: %v", name, r.Try(func(ctx context.Context, n Node) error { return n.RemoveConsensusGroup(ctx, name) }))
 	}
 }
 
@@ -132,7 +132,7 @@ func (r *runner) endObject() {
 	}
 	end := r.newChange(object)
 	end.ends = true
-	if r.try(func(ctx context.Context, n Node) error {
+	if r.Try(func(ctx context.Context, n Node) error {
 		return r.write(ctx, n, r.programs[0], &call{changes: []*change{end}})
 	}) != nil {
 		r.rest()
@@ -141,7 +141,7 @@ func (r *runner) endObject() {
 	r.survey()
 	r.await("the entries of an object that has ended", func() error {
 		r.survey() // or the others might expire
-		return r.try(func(ctx context.Context, n Node) error { return lacksEntries(ctx, n, objectNames[object]) })
+		return r.Try(func(ctx context.Context, n Node) error { return lacksEntries(ctx, n, objectNames[object]) })
 	})
 }
 

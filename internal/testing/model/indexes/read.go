@@ -101,9 +101,9 @@ func (r *runner) list(ctx context.Context, n Node, p *program, g *page, catchUp 
 		r.expect(g.from, "a page has a row that does not exist", h.String(), h.isIn)
 		switch {
 		case !g.selects(h.row):
-			r.fail("a page has a row outside its range", "%v", h)
+			r.Fail("a page has a row outside its range", "%v", h)
 		case i > 0 && g.compare(g.hits[i-1], h) >= 0:
-			r.fail("a page is not in order", "%v", g.hits)
+			r.Fail("a page is not in order", "%v", g.hits)
 		}
 	}
 	return err
@@ -134,7 +134,7 @@ func (r *runner) survey() {
 				rows[w.ID] = w
 			}
 			if v == nil && rows != [slots]row{} || v != nil && rows != v.rows {
-				r.fail("an object has other rows than its commands have put", "%s has %v in %v", name, rows, v)
+				r.Fail("an object has other rows than its commands have put", "%s has %v in %v", name, rows, v)
 			}
 			if v.confirm(r.now()); v != r.present[object] {
 				r.note("  %s has %v", name, v)

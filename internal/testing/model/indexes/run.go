@@ -2,80 +2,38 @@ package indexes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
-// A Node is the one on which a job runs.
-type Node struct {
-	*fleet.Node
-	Undoer *undo.Undoer
-}
-
-// Sleep waits in the time of the node.
-func (n Node) Sleep(ctx context.Context, d time.Duration) { n.Undoer.Exec.Sleep(ctx, d) }
-
-// A Job runs on any node for up to 30 seconds. If the node crashes, the job stops where it is.
-type Job func(context.Context, Node)
-
-// A Fleet is the product under test. It runs one piece of work at a time.
-type Fleet interface {
-	Now() time.Time
-	Wait(time.Duration)
-	// Err returns an error if a check of the fleet itself has failed.
-	Err() error
-	// Start begins some jobs at about the same time.
-	Start(jobs ...Job) (wait func())
-	// Restart stops or kills nodes, and waits until all nodes serve.
-	Restart(nodes ...int)
-	// Lead tries to make a node the leader of a group.
-	Lead(name string, node int)
-	// Fail begins a fault of the network, a process or a disk. Like FillDisks, it ends by itself.
-	Fail(seed uint64)
-	FillDisks()
-	// Pause stops a node for a time, or until its restart.
-	Pause(node int, d time.Duration)
-	// StarveCatalog keeps the entries of the catalog from a node for a time.
-	StarveCatalog(node int, d time.Duration)
-	// Confine leaves a group only one replica. It returns its node, or -1 if that has failed.
-	Confine(name string) (node int, release func())
-	// DelayBackups makes backups read half of the groups so much later.
-	DelayBackups(time.Duration)
-	// Replace ends the fleet, and starts an empty one.
-	Replace()
-}
-
-// A Target starts a fleet, calls use, and ends the fleet. Each node asks for its types whenever it starts.
-type Target func(seed uint64, nodes int, types func(node int) []group.Type, use func(Fleet)) error
+// These types appear in nearly every step.
+type (
+	Node = rig.Node
+	Job  = rig.Job
+)
 
 // New returns the model that runs its cases in a target. Unless only is empty, they have just these themes, which are separated by commas.
-func New(t Target, only Theme) driver.Model[*Case] {
-	m := driver.Model[*Case]{
-		Name:     "indexes",
+func New(t rig.Target, only Theme) driver.Model[*Case] {
+	return driver.Model[*Case]{
+		Name: "indexes", Focus: driver.Theme(only), GivesUp: 20,
 		Generate: func(seed uint64) *Case { return generate(seed, only) },
-		Run:      t.run,
+		Run:      func(c *Case, seed uint64) driver.Result { return run(t, c, seed) },
 		Reduce:   func(s *driver.Shrinker, c *Case) { driver.Cut(s, &c.steps, nil) },
 	}
-	if only != "" {
-		m.Repeat = "RAFTFLEET_SEED=%d go test ./internal/testing/model -run Indexes -theme " + string(only) + " -seeds 1"
-	}
-	return m
 }
 
 // A runner takes a fleet through the steps of a case.
 type runner struct {
-	Fleet
-	driver.Result
+	rig.Run
 	app
 	deployment
+	seed   uint64
 	random *rand.Rand // of the step
 
 	start   time.Time
@@ -95,30 +53,24 @@ type runner struct {
 	resets []*event // those of the events in which an operator replaces objects
 }
 
-func (t Target) run(c *Case, seed uint64) driver.Result {
-	r := &runner{Result: driver.NewResult(), shaken: -int64(calmAfter)}
+func run(t rig.Target, c *Case, seed uint64) driver.Result {
+	r := &runner{seed: seed, shaken: -int64(calmAfter)}
 	r.app = app{settings: c.settings, now: r.tick, note: r.note, changes: []*change{nil}, versions: []*version{nil}, known: make(map[string]*version)}
 	r.install(c.First)
-	err := t(seed, c.Nodes, func(node int) []group.Type { return []group.Type{r.programs[node].Definition} },
-		func(fleet Fleet) {
-			r.Fleet, r.start = fleet, fleet.Now()
-			for _, s := range c.steps {
-				if r.goesOn() {
-					r.random = rand.New(rand.NewPCG(s.Seed, 0))
-					r.note("%s", s.Do)
-					r.do(s.Do)
-					r.survey()
-				}
-			}
-			r.random = rand.New(rand.NewPCG(seed, 1))
-			if r.finish(); r.goesOn() {
-				r.check()
-			}
-		})
-	if err != nil {
-		r.Violate(driver.Violationf("the fleet does not start", "%v", err))
+	config := rig.Config{
+		Zones: c.Nodes, FillsDisks: true, Erases: true, TrueClocks: seed%4 != 0, SmallPasses: seed%5%2 == 1,
+		Types: func(zone int) []group.Type { return []group.Type{r.programs[zone].Definition} },
 	}
-	return r.Result
+	return rig.Play(&r.Run, t, seed, config, r, c.steps)
+}
+
+func (r *runner) Begin() { r.start = r.Now() }
+
+func (r *runner) Step(s step) {
+	r.random = rand.New(rand.NewPCG(s.Seed, 0))
+	r.note("%s", s.Do)
+	r.do(s.Do)
+	r.survey()
 }
 
 // tick returns the nanoseconds since the start, and never the same twice.
@@ -133,41 +85,25 @@ func (r *runner) note(format string, args ...any) {
 	r.Trace = append(r.Trace, fmt.Sprintf("%s %.700s", clock(r.now()), fmt.Sprintf(format, args...)))
 }
 
-func (r *runner) fail(kind, format string, args ...any) {
-	r.Violate(driver.Violationf(kind, format, args...))
-}
-
-func (r *runner) goesOn() bool {
-	if err := r.Err(); err != nil {
-		r.fail("a check of the fleet has failed", "%v", err)
-	}
-	return r.Passing()
-}
-
-var errCrashed = errors.New("the node has crashed")
-
-// try is attempt without a fault.
-func (r *runner) try(job func(context.Context, Node) error) error { return r.attempt(false, job) }
-
 // patience is how long the fleet may take for anything once its faults have ended.
 const patience = 150 * time.Second
 
 // await repeats something until it succeeds.
 func (r *runner) await(what string, done func() error) {
-	for until, pause := r.now()+int64(patience), 250*time.Millisecond; r.goesOn(); pause = min(2*pause, 8*time.Second) {
+	for until, pause := r.now()+int64(patience), 250*time.Millisecond; r.GoesOn(); pause = min(2*pause, 8*time.Second) {
 		err := done()
 		if err == nil {
 			return
 		}
 		if r.now() > until {
-			r.fail("the fleet does not heal", "%s: %v", what, err)
+			r.Fail("the fleet does not heal", "%s: %v", what, err)
 		}
 		r.Wait(pause)
 	}
 }
 
 func (r *runner) insist(what string, job func(context.Context, Node) error) {
-	r.await(what, func() error { return r.try(job) })
+	r.await(what, func() error { return r.Try(job) })
 }
 
 var allObjects = []int{0, 1, 2, 3}
@@ -184,7 +120,7 @@ func (r *runner) startCallers(objects []int, direct bool, lasting time.Duration)
 			const calls = 6
 			for i, until := 0, r.now()+int64(lasting+10*time.Second); i < calls && r.Passing() && r.now() < until; i++ {
 				if c.callOnce(ctx, n); lasting > 0 && c.chance(50) {
-					n.Sleep(ctx, time.Duration(c.Int64N(int64(4*lasting/calls))))
+					n.Undoer.Exec.Sleep(ctx, time.Duration(c.Int64N(int64(4*lasting/calls))))
 				}
 			}
 		})
@@ -230,18 +166,18 @@ func (r *runner) interrupt() {
 	r.note("  a fault begins")
 	switch r.random.IntN(8) {
 	case 0:
-		r.FillDisks()
+		r.FillDisks(rig.FullFor)
 	case 1, 2:
 		r.Restart(r.random.IntN(r.Nodes))
 	default:
-		r.Fail(r.random.Uint64())
+		r.Disturb(r.random.Uint64())
 	}
 	r.shake()
 }
 
 // attempt runs a job once. If it is faulty, a fault begins meanwhile.
 func (r *runner) attempt(faulty bool, job func(context.Context, Node) error) error {
-	err := errCrashed
+	err := rig.ErrCrashed
 	wait := r.Start(func(ctx context.Context, n Node) { err = job(ctx, n) })
 	if faulty {
 		r.interrupt()
@@ -256,9 +192,9 @@ func (r *runner) do(d deed) {
 	case justCalls:
 		r.startCallers(allObjects, false, pick(r.random, 0, 0, time.Second))()
 	case fault:
-		r.beside(pick(r.random, 0, time.Second), func() { r.shake(); r.Fail(r.random.Uint64()) })
+		r.beside(pick(r.random, 0, time.Second), func() { r.shake(); r.Disturb(r.random.Uint64()) })
 	case fullDisks:
-		r.beside(time.Second, func() { r.shake(); r.FillDisks() })
+		r.beside(time.Second, func() { r.shake(); r.FillDisks(rig.FullFor) })
 	case newLeader:
 		r.beside(0, r.changeLeaders)
 	case staleCatalog: // the next step meets it
@@ -315,8 +251,9 @@ func (r *runner) rest() {
 	r.survey()
 }
 
-// finish checks that the indexes come to equal the rows.
-func (r *runner) finish() {
+// Finish checks that the indexes come to equal the rows, and that one order explains all calls.
+func (r *runner) Finish() {
+	r.random = rand.New(rand.NewPCG(r.seed, 1))
 	r.note("the end")
 	r.rest()
 	r.endObject()
@@ -340,4 +277,7 @@ func (r *runner) finish() {
 		r.verify(x)
 	}
 	r.survey()
+	if r.GoesOn() {
+		r.check()
+	}
 }

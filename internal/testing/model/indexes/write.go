@@ -215,7 +215,7 @@ func (r *runner) runFunction(ctx context.Context, n Node, p *program, c *call) (
 	_, err = group.Atomically(ctx, n.Node, func(tx group.Caller) (_ group.None, err error) {
 		made, answers, runs = nil, nil, runs+1
 		if runs > maxRuns {
-			r.fail("a function keeps running again", "%v", c)
+			r.Fail("a function keeps running again", "%v", c)
 			return group.None{}, errFails
 		}
 		skips := false
@@ -232,7 +232,7 @@ func (r *runner) runFunction(ctx context.Context, n Node, p *program, c *call) (
 				break
 			}
 			if runs == 1 && in.pause > 0 {
-				n.Sleep(ctx, in.pause)
+				n.Undoer.Exec.Sleep(ctx, in.pause)
 			}
 		}
 		return group.None{}, err

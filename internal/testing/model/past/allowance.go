@@ -17,14 +17,11 @@ var (
 	historyLost   = driver.Allowance{Reason: "history is missing after a drop, a full disk, a removal, a restore or a recovery", Burst: 700, PerMille: 300}
 	historyLimit  = driver.Allowance{Reason: "history is missing in a case with a small size limit", Burst: 150, PerMille: 25}
 	sideChanged   = driver.Allowance{Reason: "the side table is refused after it was dropped or got another key", Burst: 60, PerMille: 10}
-)
-
-// giveUp ends a case of which the model has lost track. A failed check of the fleet takes precedence.
-func (r *runner) giveUp(why string) {
-	if r.goesOn() {
-		r.GiveUp(why)
+	repeated      = driver.Allowance{
+		Reason: "a call succeeds only when it is repeated",
+		Burst:  30, PerMille: 4, Focused: 20,
 	}
-}
+)
 
 // noteIndexed remembers that an index which only some builds have has answered for a time.
 func (r *runner) noteIndexed(o *object, index string, g *reading) {

@@ -38,7 +38,7 @@ func (r *runner) addEmpty(o *object) {
 		r.call(r.newCall(r.newOp(o, change{})))
 		r.catchUp()
 	}
-	r.operate(r.reads(before)...)
+	r.Operate(r.reads(before)...)
 	r.perform(r.prepare(o, before))
 }
 
@@ -68,7 +68,7 @@ func (r *runner) shorten() {
 	r.write()
 	r.Wait(2 * time.Second)
 	r.write()
-	r.operate(r.reads(r.oldTime())...)
+	r.Operate(r.reads(r.oldTime())...)
 	r.roll(was, node)
 	r.Counts["canaries that ask for less history"]++
 }

@@ -112,7 +112,7 @@ func (r *runner) leadByCanaries(percent int) {
 
 // endCanaries rolls them back. The other nodes must then be able to serve all objects.
 func (r *runner) endCanaries() {
-	if nodes := r.canaries; len(nodes) > 0 && r.goesOn() {
+	if nodes := r.canaries; len(nodes) > 0 && r.GoesOn() {
 		r.roll(r.base, nodes...)
 		r.canaries = nil
 		r.Counts["rollbacks of canaries"]++

@@ -34,9 +34,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
-// Nodes is how many nodes a case needs.
+// Nodes is how many nodes a case addresses. Each stands for a zone; see package rig.
 const Nodes = 3
 
 // A rewind selects one of these, the prefix of the first three, or all.
@@ -103,17 +105,11 @@ type settings struct {
 	Functions         bool // two calls of three are transaction functions
 	Cancels           int  // percent of the rewinds
 
-	Traffic
+	rig.Traffic
 
 	First     build
 	Canaries  bool // builds may be unable to do what others can
 	RollsBack bool // all nodes may go back to a build that cannot read what was written
-}
-
-// Traffic is what a Target must know of a case before it starts the fleet.
-type Traffic struct {
-	Bursts   bool // transactions come many at a time
-	Release5 bool // some nodes run it, until Fleet.UpgradeRelease
 }
 
 // A Case is what a seed gives.

@@ -114,7 +114,7 @@ func (r *runner) checkObject(o *object) {
 
 func (r *runner) checkLink(l link) {
 	i := slices.IndexFunc(l.effect.readings, func(g *reading) bool { return g.first >= l.effect.index })
-	if i < 0 || !r.goesOn() {
+	if i < 0 || !r.GoesOn() {
 		return
 	}
 	seen := l.effect.readings[i]
@@ -132,12 +132,12 @@ func (r *runner) describe(g *reading) string {
 
 // failOn also notes the versions of an object.
 func (r *runner) failOn(o *object, kind, format string, args ...any) {
-	if !r.goesOn() {
+	if !r.GoesOn() {
 		return
 	}
 	for i, v := range o.versions {
 		r.note("version %d, %s to %s, %s: %d cents, rows %s, timers %s, recurring %d at %s, %d items, notes %v, forms %d", i, r.clock(v.timed.from), r.clock(v.timed.to), v.cause,
 			v.Cents, v.shown.Rows, v.timerKeys(), v.recurring.id, r.clock(v.recurring.due.from), len(v.log), v.notes, v.forms)
 	}
-	r.fail(kind, "%s: %s", o.name, fmt.Sprintf(format, args...))
+	r.Fail(kind, "%s: %s", o.name, fmt.Sprintf(format, args...))
 }

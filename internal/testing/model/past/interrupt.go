@@ -39,7 +39,7 @@ func (r *runner) makeMistake() *interrupted {
 
 func (r *runner) begin(w *interrupted) {
 	w.real.from = r.now()
-	r.operate(func(ctx context.Context, n Node) {
+	r.Operate(func(ctx context.Context, n Node) {
 		begun, err := n.Undoer.Begin(ctx, w.RewindOptions, "model")
 		r.note("  begin: %v", err)
 		w.number = begun.Began
@@ -57,7 +57,7 @@ func (r *runner) awaitAnyStage(w *interrupted) {
 
 // awaitOver returns the status once no rewind runs.
 func (r *runner) awaitOver() (status view.Rewind) {
-	for began := r.now(); r.goesOn(); r.Wait(time.Second) {
+	for began := r.now(); r.GoesOn(); r.Wait(time.Second) {
 		r.insist("status", func(ctx context.Context, n Node) (err error) {
 			status, err = n.Undoer.Status(ctx)
 			return err
@@ -66,7 +66,7 @@ func (r *runner) awaitOver() (status view.Rewind) {
 			break
 		}
 		if r.now() > began+int64(5*time.Minute) {
-			r.fail("a rewind does not end", "%+v", status)
+			r.Fail("a rewind does not end", "%+v", status)
 		}
 	}
 	r.rewinds.began = status.Began
@@ -91,15 +91,15 @@ func (r *runner) conclude(w *interrupted, what string) {
 		}
 	}
 	r.catchUp()
-	r.operate(r.reads(w.To.UnixNano())...)
-	r.operate(r.reads(w.real.from + r.Int64N(int64(4*w.trip)+1))...)
-	r.operate(r.reads(r.now())...)
+	r.Operate(r.reads(w.To.UnixNano())...)
+	r.Operate(r.reads(w.real.from + r.Int64N(int64(4*w.trip)+1))...)
+	r.Operate(r.reads(r.now())...)
 }
 
 // resolve reports whether an object is wholly as before the rewind, and whether it is wholly as after it. It adds the versions that it has had since began.
 func (r *runner) resolve(w *interrupted, o *object, began int64, what string) (before, after bool) {
 	got := r.probe(o)
-	if !r.goesOn() {
+	if !r.GoesOn() {
 		return true, true
 	}
 	w.real.to = r.now()
@@ -118,14 +118,14 @@ func (r *runner) resolve(w *interrupted, o *object, began int64, what string) (b
 		}
 	case slices.Contains(w.selected, o) && w.targets[o] == nil:
 		if after = true; !before {
-			r.giveUp("a rewind has reached a time that could not be read")
+			r.GiveUp("a rewind has reached a time that could not be read")
 		}
 	case !before:
 		r.failOn(o, "an object is neither before nor after its rewind", "after %s: %+v", what, got)
 	case w.targets[o] != nil:
 		r.Counts["objects that are not rewound after "+what]++
 	}
-	if r.goesOn() {
+	if r.GoesOn() {
 		r.follow(o, got.Log)
 	}
 	return before, after
@@ -162,7 +162,7 @@ func (r *runner) leadsTo(c contents, got picture) bool {
 // restoreRewind makes a backup during a rewind, and restores it in a new fleet or in this one.
 func (r *runner) restoreRewind() {
 	w := r.makeMistake()
-	if !r.goesOn() {
+	if !r.GoesOn() {
 		return
 	}
 	r.begin(w)
@@ -194,6 +194,6 @@ func (r *runner) restoreRewind() {
 		r.resolve(w, o, began, aRestore)
 	}
 	r.catchUp()
-	r.operate(r.reads(r.anyTime())...)
-	r.operate(r.reads(r.now())...)
+	r.Operate(r.reads(r.anyTime())...)
+	r.Operate(r.reads(r.now())...)
 }

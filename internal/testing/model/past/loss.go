@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 // The causes of versions that other code asks for.
@@ -46,10 +47,10 @@ func (r *runner) load(file *bytes.Buffer, selection view.Selection) {
 
 // once runs a job that cannot be repeated.
 func (r *runner) once(what string, job func(context.Context, Node) error) {
-	err := errCrashed
-	r.operate(func(ctx context.Context, n Node) { err = job(ctx, n) })
+	err := rig.ErrCrashed
+	r.Operate(func(ctx context.Context, n Node) { err = job(ctx, n) })
 	if r.note("  %s: %v", what, err); err != nil {
-		r.giveUp(what + " has failed")
+		r.GiveUp(what + " has failed")
 	}
 }
 
@@ -64,7 +65,7 @@ func (r *runner) replace(what string, then map[*object]contents, do func()) {
 	r.Counts[what]++
 	r.countRestricted(what)
 	r.Wait(time.Second)
-	r.operate(r.reads(r.anyTime())...)
+	r.Operate(r.reads(r.anyTime())...)
 }
 
 func (r *runner) restoreFrom(file *bytes.Buffer, selection view.Selection, saved map[*object]contents) {
@@ -144,5 +145,5 @@ func (r *runner) recover(o *object) {
 		r.Counts["recoveries"]++
 	}
 	r.catchUp()
-	r.operate(r.reads(r.oldTime())...)
+	r.Operate(r.reads(r.oldTime())...)
 }

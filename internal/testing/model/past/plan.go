@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 // plan runs the dry run of a rewind, and checks it. Timers may fire meanwhile, so it may describe any version that an object has had since the step began.
@@ -15,12 +16,12 @@ func (r *runner) plan(w *rewinding) {
 		known[o] = len(o.versions)
 	}
 	var plan view.RewindPlan
-	began, err := r.now(), errCrashed
-	r.operate(func(ctx context.Context, n Node) { plan, err = n.Undoer.Plan(ctx, w.RewindOptions) })
+	began, err := r.now(), rig.ErrCrashed
+	r.Operate(func(ctx context.Context, n Node) { plan, err = n.Undoer.Plan(ctx, w.RewindOptions) })
 	w.real = span{began, r.now()}
 	r.Calls++
 	r.catchUp()
-	if r.check(); !r.goesOn() {
+	if r.check(); !r.GoesOn() {
 		return
 	}
 	if err != nil {
@@ -48,7 +49,7 @@ func (r *runner) plan(w *rewinding) {
 		}
 	}
 	if total := tallyOf(plan.RewindCounts); total != sum || plan.Changed != changed {
-		r.fail("a dry run does not add up", "%v in %d objects, and not %v in %d", total, plan.Changed, sum, changed)
+		r.Fail("a dry run does not add up", "%v in %d objects, and not %v in %d", total, plan.Changed, sum, changed)
 	}
 }
 

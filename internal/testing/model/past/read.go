@@ -66,7 +66,7 @@ func (r *runner) present(o *object) (v picture) {
 	})
 	if now := o.last(); r.mayHaveExpired() && v.Count == 0 && v.Trail == "" && len(v.Log) == 0 && (!now.blank() || len(now.log) > 0) {
 		if slices.ContainsFunc(r.ops[1:], func(p *op) bool { return p.object == o && p.place == nil && p.call != nil && !p.call.fails() }) {
-			r.giveUp("an object may have ended in the middle of a step")
+			r.GiveUp("an object may have ended in the middle of a step")
 		}
 		o.add(contents{life: ended}, "RemoveAfter", span{r.synced, r.now()}, r.skew())
 		r.Counts["expiries"]++
@@ -218,7 +218,7 @@ func (r *runner) scan(ctx context.Context, n Node, at int64, names ...string) er
 // read reads all objects at some times. The list of an object's changes suggests those at which a cut would be torn.
 func (r *runner) read(o *object) {
 	var changes []int64
-	r.operate(func(ctx context.Context, n Node) {
+	r.Operate(func(ctx context.Context, n Node) {
 		h, err := n.Undoer.History(ctx, o.name, view.HistoryFilter{Table: view.StateTable, Limit: 12}, func(string) error { return nil })
 		r.checkListed(o, h, err)
 		for _, c := range h.Changes {
@@ -230,7 +230,7 @@ func (r *runner) read(o *object) {
 		times = append(times, changes[i]-1, changes[i])
 	}
 	for _, at := range times {
-		r.operate(r.reads(at)...)
+		r.Operate(r.reads(at)...)
 	}
 	r.times = append(r.times, pick(r.Rand, times...))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 const (
@@ -54,7 +55,7 @@ func (r *runner) survive(t *outage, objects ...*object) (err error) {
 		}
 	}
 	r.Wait(margin)
-	err = errCrashed
+	err = rig.ErrCrashed
 	wait := r.Start(func(ctx context.Context, n Node) { err = r.recoverOn(n, objects) })
 	if t.lags {
 		r.Restart(t.survivor)
@@ -72,7 +73,7 @@ func (r *runner) survive(t *outage, objects ...*object) (err error) {
 	if err == nil {
 		r.Counts["recoveries of the catalog"]++
 	} else if !r.settings.Faults {
-		r.fail("a recovery fails", "%v", err)
+		r.Fail("a recovery fails", "%v", err)
 	}
 	return err
 }
@@ -105,7 +106,7 @@ func (r *runner) loseCatalog() {
 		r.lag(t)
 	}
 	w := r.makeMistake()
-	if !r.goesOn() {
+	if !r.GoesOn() {
 		return
 	}
 	switch r.IntN(5) {
@@ -156,16 +157,16 @@ func (r *runner) loseChanges(o *object) {
 		r.Wait(r.skew())
 		r.asOf(o, times[len(times)-1])
 	}
-	if !r.goesOn() {
+	if !r.GoesOn() {
 		return
 	}
 	began := r.now()
 	if r.survive(t, o) != nil {
-		r.giveUp("a recovery has failed")
+		r.GiveUp("a recovery has failed")
 	}
 	o.erased = o.add(kept, "a recovery", span{began, r.now()}, r.skew()).index
 	if r.settings.Faults && r.present(o).Trail != kept.Trail {
-		r.giveUp("a fault has kept further changes from the survivor")
+		r.GiveUp("a fault has kept further changes from the survivor")
 	}
 	r.Counts["recoveries that lose changes"]++
 	for _, at := range times {
@@ -175,7 +176,7 @@ func (r *runner) loseChanges(o *object) {
 	r.Wait(2 * r.skew())
 	for _, at := range []int64{r.now(), command(), command()} {
 		r.Wait(r.skew())
-		r.operate(r.reads(at)...)
+		r.Operate(r.reads(at)...)
 		if r.asOf(o, at) != nil {
 			r.Counts["answers after a loss of changes"]++
 		}

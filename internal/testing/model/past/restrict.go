@@ -69,11 +69,11 @@ func (r *runner) lookBack(ctx context.Context, n Node, o *object, index string, 
 	if r.allRestrict() && r.chance(50) {
 		caller, what = untyped{caller}, "untyped queries"
 	}
-	must := r.programs[n.Number].RefusesAsOf
+	must := r.programs[n.Zone].RefusesAsOf
 	v, err := r.programs[0].look.Call(ctx, caller, o.name, index, opts...)
 	switch {
 	case must && err == nil:
-		r.failOn(o, "a caller reads the past despite RefuseAsOf", "%s on node %d get %+v", what, n.Number, v)
+		r.failOn(o, "a caller reads the past despite RefuseAsOf", "%s on node %d get %+v", what, n.Zone, v)
 	case errors.Is(err, group.ErrNoHistory) && (must || r.someRestrict() && blamesRestriction(err)):
 		r.countRestricted(what)
 		if !must {

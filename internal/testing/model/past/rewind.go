@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 // rewinds is what the model remembers of earlier ones.
@@ -64,7 +65,7 @@ func (r *runner) rewind(one *object) {
 
 // perform carries out a rewind, and checks what it has done.
 func (r *runner) perform(w *rewinding) {
-	if !r.goesOn() {
+	if !r.GoesOn() {
 		return
 	}
 	r.leadByCanaries(30)
@@ -79,26 +80,26 @@ func (r *runner) perform(w *rewinding) {
 	r.call(calls...)
 	canceled := done.Failure == "it was canceled"
 	switch {
-	case !r.goesOn():
+	case !r.GoesOn():
 	case strings.HasPrefix(done.Failure, "it was canceled before all objects were released"):
-		r.giveUp("a canceled rewind has given up an object")
+		r.GiveUp("a canceled rewind has given up an object")
 	case canceled && done.Undo.IsZero():
 		r.Counts["rewinds that were canceled in time"]++
 	case done.Failure != "" && done.Undo.IsZero():
 		r.Counts["refused rewinds"]++
 		r.refusedRewind(w, done.Failure, w.selected...)
 	case done.Failure != "" && !canceled:
-		r.fail("a rewind stops halfway", "%s", done.Failure)
+		r.Fail("a rewind stops halfway", "%s", done.Failure)
 	case slices.Contains(slices.Collect(maps.Values(w.targets)), nil):
-		r.giveUp("a rewind has reached a time that could not be read")
+		r.GiveUp("a rewind has reached a time that could not be read")
 	case slices.ContainsFunc(w.selected, func(o *object) bool { return r.violates(w, o) }):
-		r.fail("a rewind violates a unique index", "it has gone to %s", r.clock(w.To.UnixNano()))
+		r.Fail("a rewind violates a unique index", "it has gone to %s", r.clock(w.To.UnixNano()))
 	default:
 		r.rewinds.undo = done.Undo.UnixNano()
 		r.rewound(w, canceled)
 		r.catchUp()
-		r.operate(r.reads(r.rewinds.undo)...)
-		r.operate(r.reads(r.rewinds.undo + 1)...)
+		r.Operate(r.reads(r.rewinds.undo)...)
+		r.Operate(r.reads(r.rewinds.undo + 1)...)
 		r.times = append(r.times, r.rewinds.undo+1)
 		r.Counts["rewinds"]++
 	}
@@ -144,7 +145,7 @@ func (r *runner) carryOut(w *rewinding) (status view.Rewind, calls []*call) {
 	}
 	meddle := r.planMeddling(selected)
 	var waits []func()
-	err, began := errCrashed, r.now()
+	err, began := rig.ErrCrashed, r.now()
 	var begun view.Rewind
 	beginning := r.Start(func(ctx context.Context, n Node) { begun, err = n.Undoer.Begin(ctx, o, "model") })
 	if w.beside != nil {
@@ -163,7 +164,7 @@ func (r *runner) carryOut(w *rewinding) (status view.Rewind, calls []*call) {
 		meddle()
 	}
 	pause, faultAt := pick(r.Rand, 200*time.Microsecond, 3*time.Millisecond), r.IntN(12)
-	for round := 0; r.goesOn() && status.Stage != view.RewindOver; round++ {
+	for round := 0; r.GoesOn() && status.Stage != view.RewindOver; round++ {
 		if len(called) > 0 && len(calls) < 4 && r.chance(30) {
 			for _, c := range r.someCalls(called) {
 				calls, waits = append(calls, c), append(waits, r.Start(r.jobOf(c)))
@@ -186,7 +187,7 @@ func (r *runner) carryOut(w *rewinding) (status view.Rewind, calls []*call) {
 			return err
 		})
 		if r.now() > began+int64(5*time.Minute) {
-			r.fail("a rewind does not end", "%+v", status)
+			r.Fail("a rewind does not end", "%+v", status)
 		}
 		r.Wait(pause)
 		pause = min(pause*5/4, 5*time.Second)
@@ -281,12 +282,12 @@ func (r *runner) outcome(w *rewinding, o *object, versions []*version) contents 
 	target, during := w.targets[o], r.onClocks(w.real)
 	then, other := rewound(versions[target.first:], w.FireTimers, during), rewound(versions[min(target.last, len(versions)-1):], w.FireTimers, during)
 	if !maps.Equal(then.timers, other.timers) || then.recurring != other.recurring {
-		r.giveUp("the time of a rewind fits versions with different timers")
+		r.GiveUp("the time of a rewind fits versions with different timers")
 	}
 	if r.base.Side.Table == dropped {
 		then.notes = nil
 	} else if !maps.Equal(then.notes, other.notes) {
-		r.giveUp("the time of a rewind fits versions with different side tables")
+		r.GiveUp("the time of a rewind fits versions with different side tables")
 	}
 	return then
 }
@@ -296,13 +297,13 @@ func (r *runner) isRewound(o *object, then contents) bool {
 	now := o.last()
 	if maps.Equal(then.rows, now.rows) {
 		if !maps.Equal(then.timers, now.timers) || then.recurring != now.recurring || !maps.Equal(then.notes, now.notes) {
-			r.giveUp("a canceled rewind may have changed only timers or the side table")
+			r.GiveUp("a canceled rewind may have changed only timers or the side table")
 		}
 		return true
 	}
 	g := r.asOf(o, r.rewinds.undo+1)
 	if g == nil {
-		r.giveUp("the time of a canceled rewind cannot be read")
+		r.GiveUp("the time of a canceled rewind cannot be read")
 	}
 	return g != nil && g.Rows == then.picture().Rows
 }

@@ -38,7 +38,7 @@ func (r *runner) rollBack() {
 	r.Wait(pick(r.Rand, 0, 0, 15*time.Second))
 	w := r.prepare(o, to)
 	for _, at := range []int64{converted, r.anyTime()} {
-		r.operate(r.reads(at)...)
+		r.Operate(r.reads(at)...)
 	}
 	r.perform(w)
 	r.times = append(r.times, converted)
@@ -46,7 +46,7 @@ func (r *runner) rollBack() {
 		r.awaitTimers(o)
 	}
 	switch {
-	case !r.goesOn() || r.base.has(added):
+	case !r.GoesOn() || r.base.has(added):
 	case r.chance(60):
 		r.tryAgain(added, converted)
 	case r.chance(50):
@@ -62,7 +62,7 @@ func (r *runner) leaveOneBehind(added form, converted int64) {
 	r.canaries = nodes[:1]
 	r.roll(r.base, nodes[1:]...)
 	r.leadByCanaries(90)
-	if r.operate(r.reads(converted)...); r.chance(50) {
+	if r.Operate(r.reads(converted)...); r.chance(50) {
 		r.perform(r.prepare(r.anyObject(), converted))
 	}
 	r.endCanaries()

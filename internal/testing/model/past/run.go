@@ -8,81 +8,33 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/admin/scan"
-	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
-// A Node is one of the fleet.
-type Node struct {
-	*fleet.Node
-	Number  int // from 0, as in the methods of Fleet
-	Scanner *scan.Scanner
-	Undoer  *undo.Undoer
-}
+// These types appear in nearly every step.
+type (
+	Node = rig.Node
+	Job  = rig.Job
+)
 
-// A Job runs on any node. If that crashes, the job stops where it is.
-type Job func(context.Context, Node)
-
-// A Fleet is the product under test. It runs one job or method at a time.
-type Fleet interface {
-	Now() time.Time // the true time
-	Wait(time.Duration)
-	// Err returns an error if a check of the fleet itself has failed.
-	Err() error
-	// Start begins jobs at about the same time.
-	Start(...Job) (wait func())
-	// Restart stops or kills nodes, and waits until they serve again.
-	Restart(nodes ...int)
-	// Lead tries to make a node the leader of a group.
-	Lead(name string, node int)
-	// Move replaces most members of a group.
-	Move(name string, seed uint64)
-	// Fail begins a crash, a partition or the like, which ends by itself.
-	Fail(seed uint64)
-	// FillDisks fills one or two, for less than fullFor.
-	FillDisks()
-	// Pause stops a node's process for a while, and returns at once.
-	Pause(node int, d time.Duration)
-	// AwaitApplying returns as soon as the catalog has decided that a rewind is no longer freezing its objects.
-	AwaitApplying()
-	// Recover takes away the quorum of a group, but none of its changes, and recovers it. Then all nodes serve again.
-	Recover(name string) error
-	// Replace destroys all nodes, and starts an empty fleet.
-	Replace()
-	// UpgradeRelease begins to restart the nodes of release 5, which takes less than 30 seconds.
-	UpgradeRelease()
-	// SetClock makes a node's clock wrong by so much.
-	SetClock(node int, by time.Duration)
-	// Skew returns the most by which a clock has been wrong so far.
-	Skew() time.Duration
-}
-
-const fullFor = 30 * time.Second
-
-// A Target starts a fleet, calls use, and ends the fleet. Each node asks for its types whenever it starts. names are those of the groups.
-type Target func(seed uint64, types func(node int) []group.Type, names []string, traffic Traffic, use func(Fleet)) error
+// fullFor includes the time that a node takes to notice that its disk has room again.
+const fullFor = rig.FullFor + 5*time.Second
 
 // New returns the model that runs its cases in a target. Unless only is empty, that is their one theme.
-func New(t Target, only Theme) driver.Model[*Case] {
-	m := driver.Model[*Case]{
-		Name:     "history",
+func New(t rig.Target, only Theme) driver.Model[*Case] {
+	return driver.Model[*Case]{
+		Name: "history", Focus: driver.Theme(only), GivesUp: 40,
 		Generate: func(seed uint64) *Case { return generate(seed, only) },
-		Run:      t.run,
+		Run:      func(c *Case, seed uint64) driver.Result { return run(t, c, seed) },
 		Reduce:   func(s *driver.Shrinker, c *Case) { driver.Cut(s, &c.steps, nil) },
 	}
-	if only != "" {
-		m.Repeat = "RAFTFLEET_SEED=%d go test ./internal/testing/model -run Hazard340 -theme " + string(only) + " -seeds 1"
-	}
-	return m
 }
 
 // A runner takes a fleet through the steps of a case.
 type runner struct {
-	Fleet
-	driver.Result
+	rig.Run
 	*rand.Rand // of the step
 
 	settings settings
@@ -100,8 +52,8 @@ type runner struct {
 	rollout
 }
 
-func (t Target) run(c *Case, seed uint64) driver.Result {
-	r := &runner{Result: driver.NewResult(), settings: c.settings, ops: []*op{nil}, rollout: rollout{base: c.settings.First}}
+func run(t rig.Target, c *Case, seed uint64) driver.Result {
+	r := &runner{settings: c.settings, ops: []*op{nil}, rollout: rollout{base: c.settings.First}}
 	for i := range r.programs {
 		r.programs[i] = newProgram(c.settings, r.base)
 	}
@@ -109,31 +61,30 @@ func (t Target) run(c *Case, seed uint64) driver.Result {
 		r.objects = append(r.objects, &object{name: name, indexed: make(map[string]int64)})
 		r.objects[len(r.objects)-1].add(contents{}, "nothing", span{}, 0)
 	}
-	types := func(node int) []group.Type { return []group.Type{r.programs[node].Type} }
-	err := t(seed, types, objectNames, c.settings.Traffic, func(fleet Fleet) {
-		r.Fleet = fleet
-		r.began, r.synced, r.times = r.now(), r.now(), []int64{r.now()}
-		for _, s := range c.steps {
-			if r.goesOn() {
-				r.Rand = rand.New(rand.NewPCG(s.seed, 0))
-				r.note("%s", s.do)
-				r.do(s.do)
-				r.check()
-			}
-		}
-		r.endCanaries()
-		r.awaitTimers(r.objects...)
-		r.check()
-	})
-	if err != nil {
-		r.Violation = driver.Violationf("the fleet does not start", "%v", err)
+	config := rig.Config{
+		Zones: Nodes, Names: objectNames, Traffic: c.settings.Traffic, FillsDisks: true, TrueClocks: seed%4 != 0,
+		Types: func(zone int) []group.Type { return []group.Type{r.programs[zone].Type} },
 	}
-	return r.Result
+	return rig.Play(&r.Run, t, seed, config, r, c.steps)
+}
+
+func (r *runner) Begin() { r.began, r.synced, r.times = r.now(), r.now(), []int64{r.now()} }
+
+func (r *runner) Step(s step) {
+	r.Rand = rand.New(rand.NewPCG(s.seed, 0))
+	r.note("%s", s.do)
+	r.do(s.do)
+	r.check()
+}
+
+func (r *runner) Finish() {
+	r.endCanaries()
+	r.awaitTimers(r.objects...)
+	r.check()
 }
 
 func (r *runner) now() int64              { return r.Now().UnixNano() }
 func (r *runner) chance(percent int) bool { return r.IntN(100) < percent }
-func (r *runner) operate(jobs ...Job)     { r.Start(jobs...)() }
 func (r *runner) anyObject() *object {
 	return pick(r.Rand, r.objects[0], pick(r.Rand, r.objects...), pick(r.Rand, r.objects...))
 }
@@ -158,28 +109,17 @@ func (r *runner) note(format string, args ...any) {
 	r.Trace = append(r.Trace, fmt.Sprintf("%.7s %.400s", r.clock(r.now()), fmt.Sprintf(format, args...)))
 }
 
-func (r *runner) fail(kind, format string, args ...any) {
-	r.Violate(driver.Violationf(kind, format, args...))
-}
-
-func (r *runner) goesOn() bool {
-	if err := r.Err(); err != nil {
-		r.fail("a check of the fleet has failed", "%v", err)
-	}
-	return r.Passing()
-}
-
 // insist repeats a job until it succeeds, as it must once the faults have passed.
 func (r *runner) insist(what string, job func(context.Context, Node) error) {
-	for tries := 0; r.goesOn(); tries++ {
-		err := errCrashed
-		r.operate(func(ctx context.Context, n Node) { err = job(ctx, n) })
+	for tries := 0; r.GoesOn(); tries++ {
+		err := r.Try(job)
 		if r.Calls++; err == nil {
 			return
 		}
 		if r.note("  %s: %v", what, err); tries == 12 {
-			r.fail("a call fails for good", "%s: %v", what, err)
+			r.Fail("a call fails for good", "%s: %v", what, err)
 		}
+		r.Allow(repeated)
 		r.Wait(time.Duration(tries) * time.Second)
 	}
 }
@@ -215,7 +155,8 @@ func (r *runner) do(v verb) {
 	case move:
 		if !r.settings.Canaries { // a canary could be the only member for a while, and would then convert and drop at once
 			r.shaken = r.now()
-			r.Move(o.name, r.Uint64())
+			_, release := r.Confine(o.name)
+			release()
 		}
 	case clock:
 		node, by := r.IntN(Nodes), pick[time.Duration](r.Rand, -1, 1)*pick(r.Rand, 0, 30*time.Millisecond, 700*time.Millisecond, 1500*time.Millisecond, 8*time.Second)
@@ -263,13 +204,17 @@ func (r *runner) do(v verb) {
 func (r *runner) disturb() {
 	if r.shaken = r.now(); r.chance(25) {
 		r.Lead(pick(r.Rand, "catalog", r.anyObject().name), r.IntN(Nodes))
-	} else {
-		r.Fail(r.Uint64())
+	} else if r.Disturb(r.Uint64()) {
+		r.excuseFullDisks()
 	}
 }
 
 func (r *runner) fillDisks() {
-	r.FillDisks()
+	r.FillDisks(rig.FullFor)
+	r.excuseFullDisks()
+}
+
+func (r *runner) excuseFullDisks() {
 	r.shaken, r.filled = r.now(), r.now()+int64(fullFor)
 	for _, o := range r.objects {
 		o.excused = max(o.excused, r.filled)
@@ -283,7 +228,7 @@ func (r *runner) wait() {
 		d = after * pick[time.Duration](r.Rand, 3, 3, 6) / 2
 	}
 	r.Wait(d)
-	r.operate(r.reads(r.anyTime())...) // before anything wakes the objects
+	r.Operate(r.reads(r.anyTime())...) // before anything wakes the objects
 }
 
 // deploy changes some or all nodes, which is a rollback if it takes something away. A migration reaches all, and stays.
@@ -333,7 +278,7 @@ func (r *runner) drop(o *object) {
 			o.erased--
 		}
 	}
-	r.operate(r.reads(r.anyTime())...)
+	r.Operate(r.reads(r.anyTime())...)
 }
 
 func (r *runner) withPrefix(p string) []*object {

@@ -51,7 +51,7 @@ func (r *runner) age() {
 	r.Wait(min(r.settings.Keep/segmentShare, 30*time.Second) + 100*time.Millisecond)
 	r.catchUp()
 	r.write()
-	r.operate(r.reads(r.oldTime())...)
+	r.Operate(r.reads(r.oldTime())...)
 }
 
 // churn gives a row more versions in one segment than a scan reads in one go.
@@ -64,7 +64,7 @@ func (r *runner) churn(o *object) {
 	}
 	r.times = r.times[:max(1, len(r.times)-r.IntN(30))] // so that the others are not outnumbered
 	r.catchUp()
-	r.operate(r.reads(r.anyTime())...)
+	r.Operate(r.reads(r.anyTime())...)
 }
 
 // countSegments counts a use of the past that has needed several segments of one of the objects, and what else it has crossed.

@@ -14,8 +14,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
-var errCrashed = errors.New("the node has crashed")
-
 // An op is a change of one object.
 type op struct {
 	change
@@ -153,13 +151,13 @@ func (r *runner) write() {
 	for range r.IntN(3) {
 		r.Wait(time.Duration(r.Int64N(int64(pick(r.Rand, time.Millisecond, 30*time.Millisecond)))))
 		times = append(times, r.now()+int64(pick(r.Rand, 0, 0, 0, time.Millisecond, 20*time.Millisecond, time.Second)))
-		r.operate(r.reads(times[len(times)-1])...)
+		r.Operate(r.reads(times[len(times)-1])...)
 	}
 	wait()
 	r.call(calls...)
 	r.catchUp()
 	for _, at := range times {
-		r.operate(r.reads(at)...)
+		r.Operate(r.reads(at)...)
 	}
 	r.times = append(r.times, times...)
 }
@@ -174,7 +172,7 @@ func (r *runner) end(o *object) {
 	last.Ends, last.Timer, last.Every = true, 0, 0
 	r.Shuffle(len(ops), func(i, k int) { ops[i], ops[k] = ops[k], ops[i] })
 	c := r.newCall(ops...)
-	if r.call(c); c.fails() || !r.goesOn() {
+	if r.call(c); c.fails() || !r.GoesOn() {
 		return
 	}
 	r.follow(o, c.logs[slices.Index(ops, last)])
@@ -188,7 +186,7 @@ func (r *runner) end(o *object) {
 
 // catchUp adds the versions that the objects have reached. It waits for messages.
 func (r *runner) catchUp() {
-	for tries := 0; r.goesOn() && r.stranded == 0; tries++ {
+	for tries := 0; r.GoesOn() && r.stranded == 0; tries++ {
 		began := r.now()
 		for _, o := range r.objects {
 			r.follow(o, r.present(o).Log)
@@ -219,7 +217,7 @@ func (r *runner) news(o *object, log []entry) []entry {
 		return log[len(known):]
 	}
 	if r.mayHaveExpired() {
-		r.giveUp("an object may have ended in the middle of a step")
+		r.GiveUp("an object may have ended in the middle of a step")
 	}
 	r.failOn(o, "a stream has lost items", "%v after %v", log, known)
 	return nil
@@ -289,14 +287,14 @@ func (r *runner) awaitTimers(of ...*object) {
 		waits := func() bool {
 			return slices.ContainsFunc(slices.Collect(maps.Values(o.last().timers)), soon) || soon(o.last().recurring.due.to) && !hasRung(o.versions[known:])
 		}
-		for tries := 0; r.goesOn() && waits(); tries++ {
+		for tries := 0; r.GoesOn() && waits(); tries++ {
 			if tries == 15 {
 				r.failOn(o, "a timer does not fire", "%s or %d", o.last().timerKeys(), o.last().recurring.id)
 			}
 			r.Wait(time.Duration(tries+1) * time.Second)
 			r.catchUp()
 		}
-		if r.goesOn() && soon(o.last().recurring.due.from) {
+		if r.GoesOn() && soon(o.last().recurring.due.from) {
 			r.call(r.newCall(r.newOp(o, change{Stops: true})))
 			r.catchUp()
 		}
