@@ -113,7 +113,7 @@ func (r *run) settled(b *backup, s selection) world {
 		switch {
 		case !s.has(name), got[name].equal(before[name].after(b.others.of(name)[:fits[0]]...)), slices.ContainsFunc(fits, next):
 		case slices.ContainsFunc(fits, lacksOutsideDecision): // as docs/operations/restore.md says
-			r.tally[outsideDecision.name]++
+			r.tally[outsideDecision.Reason]++
 		default:
 			r.t.Fatalf("%s is restored with %v of the racing calls, but an export of the backup shows %v", name, found[name], fits)
 		}

@@ -126,7 +126,7 @@ func (r *run) racing(nth int, spared []string, command func()) (all calls) {
 	r.must(errors.Join(errs[:]...))
 	r.tally["calls"] += len(all)
 	for _, n := range repeated {
-		r.tally[callRepeated.name] += n
+		r.tally[callRepeated.Reason] += n
 	}
 	return all
 }

@@ -8,7 +8,7 @@ func (r *run) deploy() bool {
 		return false
 	}
 	next := r.newBuild(r.version+1, window)
-	repeated := r.tally[callRepeated.name]
+	repeated := r.tally[callRepeated.Reason]
 	others := r.perhapsRacing(0, nil, func() {
 		r.tell("version %d is deployed", r.version+1)
 		for i := range r.nodes {
@@ -18,8 +18,8 @@ func (r *run) deploy() bool {
 	r.edited(r.now.after(others).migrated(r.version, r.version+1))
 	r.version, r.build = r.version+1, next
 	if r.indexed() { // a migration has the indexes built again
-		r.tally[callAwaitedIndex.name] += r.tally[callRepeated.name] - repeated
-		r.tally[callRepeated.name] = repeated
+		r.tally[callAwaitedIndex.Reason] += r.tally[callRepeated.Reason] - repeated
+		r.tally[callRepeated.Reason] = repeated
 		r.awaitIndexes()
 	}
 	return true

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // A Command is a command line of fleetctl, with its surroundings.
@@ -218,7 +219,7 @@ func (r *run) printed(what string, got, want int) {
 	}
 }
 
-func (r *run) allow(a allowance) { r.tally[a.name]++ }
+func (r *run) allow(a driver.Allowance) { r.tally[a.Reason]++ }
 
 func (r *run) must(err error) {
 	r.t.Helper()

@@ -4,44 +4,44 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // A Tally counts the steps of runs, the paths that they have reached, and the allowances that they have used.
 type Tally map[string]int
 
-// An allowance is a way in which the check accepts less than a success that it can verify.
-type allowance struct {
-	name    string
-	of      string // the count of its opportunities
-	percent int    // its cap
+// allowance returns a way in which the check accepts less than a success that it can verify. Its cap is a percentage of
+// the count named of.
+func allowance(reason, of string, percent int) driver.Allowance {
+	return driver.Allowance{Reason: reason, Of: of, Burst: 3, PerMille: 10 * percent}
 }
 
 var (
-	callRepeated     = allowance{"a call had to be repeated", "calls", 5}
-	importStopped    = allowance{"an import stopped at a row that its mode forbids", "imports", 25}
-	resumeRefused    = allowance{"an import refused to continue after its rows had changed", "resume", 80}
-	resumeKept       = allowance{"a resumed import kept a later edit of its rows", "resume", 40}
-	historyGone      = allowance{"the past was refused after an erase, a removal or a restore", "uses of the past", 30}
-	nothingChosen    = allowance{"a rewind selected no object", "rewind", 5}
-	oldRows          = allowance{"a backup with rows from before a migration was refused", "reads of backups", 60}
-	comparedAsText   = allowance{"a query warned that it compares a time as text", "sql", 15}
-	outsideDecision  = allowance{"a partial restore lost its part of a racing transaction with another tenant", "restore", 5}
-	callAwaitedIndex = allowance{"a call waited until a unique index was built for a migration", "calls", 3}
-	keyWasInTheWay   = allowance{"an import stopped at a key that it would have freed later", "imports", 10}
+	callRepeated    = allowance("a call had to be repeated", "calls", 5)
+	importStopped   = allowance("an import stopped at a row that its mode forbids", "imports", 25)
+	resumeRefused   = allowance("an import refused to continue after its rows had changed", "resume", 80)
+	resumeKept      = allowance("a resumed import kept a later edit of its rows", "resume", 40)
+	historyGone     = allowance("the past was refused after an erase, a removal or a restore", "uses of the past", 30)
+	nothingChosen   = allowance("a rewind selected no object", "rewind", 5)
+	oldRows         = allowance("a backup with rows from before a migration was refused", "reads of backups", 60)
+	comparedAsText  = allowance("a query warned that it compares a time as text", "sql", 15)
+	outsideDecision = allowance("a partial restore lost its part of a racing transaction with another tenant",
+		"restore", 5)
+	callAwaitedIndex = allowance("a call waited until a unique index was built for a migration", "calls", 3)
+	keyWasInTheWay   = allowance("an import stopped at a key that it would have freed later", "imports", 10)
 
-	allowances = []allowance{callRepeated, importStopped, resumeRefused, resumeKept, historyGone, nothingChosen, oldRows, comparedAsText, outsideDecision,
-		callAwaitedIndex, keyWasInTheWay}
+	allowances = []driver.Allowance{
+		callRepeated, importStopped, resumeRefused, resumeKept, historyGone, nothingChosen, oldRows, comparedAsText,
+		outsideDecision, callAwaitedIndex, keyWasInTheWay,
+	}
 )
-
-// slack is how far a small sample may exceed a cap.
-const slack = 3
 
 // Check returns an error for each allowance that was used more often than its cap.
 func (t Tally) Check() (err error) {
 	for _, a := range allowances {
-		if t[a.name] > t[a.of]*a.percent/100+slack {
-			err = errors.Join(err, fmt.Errorf("too often, %s: %d times in %d %s", a.name, t[a.name], t[a.of], a.of))
-		}
+		_, exceeded := a.Check(t[a.Reason], t, false)
+		err = errors.Join(err, exceeded)
 	}
 	return err
 }
@@ -60,8 +60,9 @@ func (t Tally) String() string {
 	var counts, allowed strings.Builder
 	isAllowance := make(map[string]bool)
 	for _, a := range allowances {
-		isAllowance[a.name] = true
-		fmt.Fprintf(&allowed, "%7d  %s (of %d %s, at most %d%%)\n", t[a.name], a.name, t[a.of], a.of, a.percent)
+		isAllowance[a.Reason] = true
+		line, _ := a.Check(t[a.Reason], t, false)
+		allowed.WriteString(line)
 	}
 	for _, name := range keysOf(t) {
 		if !isAllowance[name] {
