@@ -45,6 +45,14 @@ func (t *tally) add(r *sim.Result) {
 	}
 }
 
+// checkAllowances adds a violation if the runs have checked too little.
+func (t *tally) checkAllowances() {
+	a := sim.VoidBanks
+	if _, err := a.Check(int(t.counts[a.Reason]), map[string]int{a.Of: int(t.counts[a.Of])}, false); err != nil {
+		t.violations = append(t.violations, err.Error())
+	}
+}
+
 // line is the progress that is printed every second.
 func (t *tally) line(took, computed time.Duration) string {
 	return fmt.Sprintf("%6.0f s  %d seeds  %d steps  %s simulated  %d checks  %d faults  %.0f steps/s a core",

@@ -124,6 +124,9 @@ func runMany(ctx context.Context, s *settings, stderr io.Writer) (report, bool) 
 			mu.Unlock()
 		}
 	}
+	if plantedBug == "" { // an exceeded cap must not count as finding the bug
+		total.checkAllowances()
+	}
 	r := total.report(since(began))
 	r.Replay = replay
 	for _, p := range failing {

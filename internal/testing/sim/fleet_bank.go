@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/testing/bank"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // tellers are the clients of a bank, see package bank. One whose node crashes repeats its call through another, with the same key.
@@ -19,6 +20,11 @@ type tellers struct {
 	void       bool         // an operator has removed an account that could never begin
 	incomplete bool         // the newest backup says that it lacks groups, or is unconfirmed
 	unsettled  bool         // transactions from the backup may still be under way
+}
+
+// VoidBanks caps the banks whose histories a search does not check. Its Reason and Of are names in Result.Counts.
+var VoidBanks = driver.Allowance{
+	Reason: "banks that are not checked because they lack an account", Of: "banks", Burst: 3, PerMille: 100,
 }
 
 func (f *fleetRun) newTellers() *tellers {
@@ -140,7 +146,9 @@ func (t *tellers) try(c *bank.Call, then func()) {
 // close checks the history and the letters when all is well.
 func (t *tellers) close() error {
 	f := t.f
+	f.result.Counts[VoidBanks.Of]++
 	if t.void {
+		f.result.Counts[VoidBanks.Reason]++
 		return nil
 	}
 	if t.unsettled {

@@ -3,7 +3,6 @@ package sim
 import (
 	"bytes"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -209,9 +208,5 @@ func (f *fleetRun) unnamedGroup(g *groupModel) {
 	n.group = 0
 	if f.rooms != nil {
 		f.rooms.gone(g.name)
-	}
-	// On a platform, no operator removes groups. An account goes away only if the transaction that created it was aborted.
-	if f.tellers != nil && !f.plan.Platform && slices.Contains(f.tellers.names, n) {
-		f.tellers.void = true
 	}
 }

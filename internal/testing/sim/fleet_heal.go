@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
@@ -81,6 +82,9 @@ func (f *fleetRun) removeHopeless() {
 	for _, n := range f.allNames() {
 		g, m := f.groupOf(n.group), f.anyServing()
 		if m != nil && g != nil && (g.neverBegan() || g.wasAlone()) {
+			if f.tellers != nil && !f.plan.Platform && slices.Contains(f.tellers.names, n) {
+				f.tellers.void = true
+			}
 			f.act(m, func(ctx context.Context, api *fleet.Node) {
 				f.logf("remove %s, which never began: %v", n.text, api.RemoveConsensusGroup(ctx, n.text))
 			}, func() {})
