@@ -244,7 +244,12 @@ func (r *runner) lacksForms(b build, at int64, of ...*object) bool {
 func (r *runner) mayHinder(w *rewinding, of ...*object) bool {
 	to := w.To.UnixNano()
 	notesDiffer := func(o *object) bool {
-		return w.targets[o] == nil || slices.ContainsFunc(o.versions[w.targets[o].first:], func(v *version) bool { return !maps.Equal(v.notes, o.last().notes) })
+		if w.targets[o] == nil {
+			return true
+		}
+		since := o.versions[w.targets[o].first:]
+		return slices.ContainsFunc(since, func(v *version) bool { return !maps.Equal(v.notes, o.last().notes) }) ||
+			slices.ContainsFunc(since[1:], func(v *version) bool { return v.noted })
 	}
 	return r.anyNode(func(b build) bool {
 		switch {

@@ -137,6 +137,7 @@ type version struct {
 	cause string
 	fired int  // the timer that has made it
 	rang  bool // that timer recurs
+	noted bool // it has written to the side table, which its contents do not show if it has also ended the object
 	delta bool // it has updated a wide row
 	real  span // in which callers began to see it
 	timed span // in which its time must be

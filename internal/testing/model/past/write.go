@@ -253,6 +253,7 @@ func (r *runner) apply(o *object, e entry) {
 	}
 	r.checkSeen(p, e)
 	p.place = new(o.add(r.stored(now.after(p.change, e)), fmt.Sprint("change ", p.ID), real, r.skew()))
+	o.last().noted = e.Noted
 	if p.Rings {
 		o.last().fired, o.last().rang = p.ID, rang
 		r.Counts["timers"]++
