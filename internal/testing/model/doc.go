@@ -10,7 +10,8 @@
 //	tables_*.go  the same for tables, indexes, streams and consumers
 //	edits.go     the same for the edits and imports of operators
 //	functions_*.go  the same for transaction functions
-//	driver/      the runner and shrinker, which packages deploys and past use too
+//	driver/      the run loop, the search and the shrinker of all models
+//	rig/         their interface to a fleet; simulated.go makes a Target of it
 //
 // Messages, timers and concurrent calls have no fixed order. So the check keeps all worlds that are possible so far, and each observation removes those
 // that do not fit. After a rest of a few minutes it also removes those in which something is overdue.
@@ -29,8 +30,9 @@
 //
 // # What it leaves out
 //
-// While builds are mixed, a call that one of them cannot serve may be refused: the model does not ask for a handover. It has no wrong clocks,
-// removals or recoveries, fills disks only around edits, and checks no time below its patience. The simulator and the tests of package fleet do.
+// While builds are mixed, a call that one of them cannot serve may be refused: the model does not ask for a handover.
+// It has no large clock errors, removals or recoveries, and checks no time below its patience. The simulator and the
+// tests of package fleet do.
 //
 // Of tables it leaves out the limits, keys other than integers, migrations, and duplicates that a new unique index meets. Both builds have the same
 // tables, streams and consumers. Package deploys has the builds that differ in these.

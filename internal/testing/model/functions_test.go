@@ -24,7 +24,10 @@ func TestTheModelReachesFunctions(t *testing.T) {
 			"commit beside an absent object", "hold", "get the stored value of their request", "lose their key while they run",
 		}},
 		{simulated.WithTables(), "functions,keys,faults,edits", append(holds, "commit after a fault", "meet a full disk")},
-		{simulated, "functions,builds,restores", []string{"commit with an old build", "commit during a backup", "commit after a restore"}},
+		{
+			simulated, "functions,builds,restores",
+			[]string{"commit with an old build", "commit during a backup", "commit after a restore"},
+		},
 		{simulated, "functions,bursts,upgrades", []string{"meet release 5", "hold"}},
 		{model.Client, "functions,keys", []string{"hold", "get a stored value"}},
 	} {

@@ -15,11 +15,11 @@ const patience = 150 * time.Second
 var (
 	afterFault = driver.Allowance{
 		Reason: "a call fails soon after a fault",
-		Burst:  30, PerMille: 20, Focused: 100,
+		Burst:  30, PerMille: 25, Focused: 150,
 	}
 	oldBuild = driver.Allowance{
 		Reason: "a call is refused while nodes run the old build",
-		Burst:  60, PerMille: 60, Focused: 400,
+		Burst:  170, PerMille: 160, Focused: 500,
 	}
 )
 

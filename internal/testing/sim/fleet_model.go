@@ -87,9 +87,10 @@ func (s *modeled) operate(all ...func(context.Context, *fleet.Node)) {
 }
 
 func (s *modeled) nodeOf(p *process, api *fleet.Node) rig.Node {
-	m := s.machines[p.n.place]
+	m, zone := s.machines[p.n.place], s.zoneOf(p.n)
 	return rig.Node{
-		Node: api, Zone: s.zoneOf(p.n), Exec: p, Scanner: m.scanner, Undoer: m.undoer, Slots: slotCaller{api, s},
+		Node: api, Zone: zone, Alone: zone+s.plan.zones >= len(s.nodes),
+		Exec: p, Scanner: m.scanner, Undoer: m.undoer, Slots: slotCaller{api, s},
 	}
 }
 

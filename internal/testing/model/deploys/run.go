@@ -20,11 +20,11 @@ const clockSlack = 3 * time.Second
 var (
 	refused = driver.Allowance{
 		Reason: "a call is refused",
-		Burst:  100, PerMille: 300, Focused: 600,
+		Burst:  100, PerMille: 30, Focused: 200,
 	}
 	afterFault = driver.Allowance{
 		Reason: "a call fails soon after a fault",
-		Burst:  10, PerMille: 10, Focused: 20,
+		Burst:  10, PerMille: 2,
 	}
 )
 

@@ -152,6 +152,26 @@ func TestSearchCapsWhatAModelDoesNotCheck(t *testing.T) {
 	}
 }
 
+func TestALongSearchCapsTheCasesThatAreGivenUp(t *testing.T) {
+	for _, c := range []struct {
+		focus     string
+		undecided uint64 // of 1,000 cases
+		passes    bool
+	}{{"", 23, true}, {"", 24, false}, {driver.Theme("losses"), 24, true}} {
+		m := counting(func(_ *numbers, seed uint64) (r driver.Result) {
+			if seed < c.undecided {
+				r.GiveUp("lost")
+			}
+			return r
+		})
+		m.Focus, m.GivesUp = c.focus, 20
+		var out strings.Builder
+		if passed := (driver.Search{Count: 1000}).Run(t.Context(), &out, m); passed != c.passes {
+			t.Errorf("%+v: passed is %v:\n%s", c, passed, &out)
+		}
+	}
+}
+
 func TestSearchWithoutACountEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -11,7 +11,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model/serial"
 )
 
-var afterFault = driver.Allowance{Reason: "a call fails soon after a fault", Burst: 60, PerMille: 30}
+var afterFault = driver.Allowance{
+	Reason: "a call fails soon after a fault",
+	Burst:  60, PerMille: 5, Focused: 30,
+}
 
 // check looks for a serial order of the round's calls.
 func (r *runner) check() {

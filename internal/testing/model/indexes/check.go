@@ -15,16 +15,39 @@ import (
 
 type event = serial.Event[world]
 
-// Burst is about three times the most that one case has needed. PerMille is about twice the rate of the theme that needs the most.
 var (
-	afterFault      = driver.Allowance{Reason: "a call fails soon after a fault or an operator's action", Burst: 100, PerMille: 60}
-	duringDeploy    = driver.Allowance{Reason: "a call fails while builds differ, or before their indexes are ready", Burst: 450, PerMille: 400}
-	ownDuplicate    = driver.Allowance{Reason: "a call gets ErrDuplicate, and has put one key twice itself", Burst: 90, PerMille: 80}
-	timerPutOff     = driver.Allowance{Reason: "a timer is overtaken after a full disk or a build without its index has put it off", Burst: 20, PerMille: 3}
-	rowMoved        = driver.Allowance{Reason: "a page lacks a row that has changed its key meanwhile, or is read beside a rewind, a restore or a removal", Burst: 270, PerMille: 180}
-	operatorRefused = driver.Allowance{Reason: "a rewind or a restore fails for another reason than a duplicate", Burst: 6, PerMille: 2}
-	interrupted     = driver.Allowance{Reason: "a fault makes a rewind fail before it changes anything", Burst: 9, PerMille: 8}
-	finishedAgain   = driver.Allowance{Reason: "a restored fleet makes a change of a transaction that its backup has caught in flight", Burst: 24, PerMille: 2}
+	afterFault = driver.Allowance{
+		Reason: "a call fails soon after a fault or an operator's action",
+		Burst:  100, PerMille: 12, Focused: 60,
+	}
+	duringDeploy = driver.Allowance{
+		Reason: "a call fails while builds differ, or before their indexes are ready",
+		Burst:  450, PerMille: 120, Focused: 400,
+	}
+	ownDuplicate = driver.Allowance{
+		Reason: "a call gets ErrDuplicate, and has put one key twice itself",
+		Burst:  90, PerMille: 65, Focused: 80,
+	}
+	timerPutOff = driver.Allowance{
+		Reason: "a timer is overtaken after a full disk or a build without its index has put it off",
+		Burst:  20, PerMille: 1, Focused: 3,
+	}
+	rowMoved = driver.Allowance{
+		Reason: "a page lacks a row that has changed its key meanwhile, or is read beside a rewind, a restore or a removal",
+		Burst:  270, PerMille: 110, Focused: 180,
+	}
+	operatorRefused = driver.Allowance{
+		Reason: "a rewind or a restore fails for another reason than a duplicate",
+		Burst:  6, PerMille: 1, Focused: 2,
+	}
+	interrupted = driver.Allowance{
+		Reason: "a fault makes a rewind fail before it changes anything",
+		Burst:  9, PerMille: 1, Focused: 8,
+	}
+	finishedAgain = driver.Allowance{
+		Reason: "a restored fleet makes a change of a transaction that its backup has caught in flight",
+		Burst:  24, PerMille: 1, Focused: 2,
+	}
 )
 
 // calmAfter is how long a fault may make calls fail.

@@ -7,17 +7,40 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
-// The uses come in clusters, so Burst is at least three times the most that one case has needed. PerMille is about twice the rate of the theme
-// that needs the most.
 var (
-	canaryRefuses = driver.Allowance{Reason: "a canary refuses a query that is not handed over", Burst: 40, PerMille: 3}
-	indexUnproven = driver.Allowance{Reason: "a read is refused, and its index is not known to have been ready", Burst: 60, PerMille: 15}
-	afterFault    = driver.Allowance{Reason: "a read or rewind fails soon after a fault, or with a wrong clock", Burst: 30, PerMille: 4}
-	indexMigrated = driver.Allowance{Reason: "an index is refused after a migration", Burst: 240, PerMille: 60}
-	historyLost   = driver.Allowance{Reason: "history is missing after a drop, a full disk, a removal, a restore or a recovery", Burst: 700, PerMille: 300}
-	historyLimit  = driver.Allowance{Reason: "history is missing in a case with a small size limit", Burst: 150, PerMille: 25}
-	sideChanged   = driver.Allowance{Reason: "the side table is refused after it was dropped or got another key", Burst: 60, PerMille: 10}
-	repeated      = driver.Allowance{
+	canaryRefuses = driver.Allowance{
+		Reason: "a canary refuses a query that is not handed over",
+		Burst:  40, PerMille: 1, Focused: 3,
+	}
+	indexUnproven = driver.Allowance{
+		Reason: "a read is refused, and its index is not known to have been ready",
+		Burst:  60, PerMille: 1, Focused: 15,
+	}
+	afterFault = driver.Allowance{
+		Reason: "a read or rewind fails soon after a fault, or with a wrong clock",
+		Burst:  30, PerMille: 1, Focused: 4,
+	}
+	indexMigrated = driver.Allowance{
+		Reason: "an index is refused after a migration",
+		Burst:  240, PerMille: 4, Focused: 60,
+	}
+	historyLost = driver.Allowance{
+		Reason: "history is missing after a drop, a full disk, a removal, a restore or a recovery",
+		Burst:  700, PerMille: 55, Focused: 300,
+	}
+	historyLimit = driver.Allowance{
+		Reason: "history is missing in a case with a small size limit",
+		Burst:  150, PerMille: 12, Focused: 25,
+	}
+	sideChanged = driver.Allowance{
+		Reason: "the side table is refused after it was dropped or got another key",
+		Burst:  60, PerMille: 1, Focused: 10,
+	}
+	notHosted = driver.Allowance{
+		Reason: "a local read is repeated because its node has no replica",
+		Burst:  200, PerMille: 22, Focused: 60,
+	}
+	repeated = driver.Allowance{
 		Reason: "a call succeeds only when it is repeated",
 		Burst:  30, PerMille: 4, Focused: 20,
 	}

@@ -113,6 +113,10 @@ func (r *runner) reads(at int64) (jobs []Job) {
 		jobs = append(jobs, func(ctx context.Context, n Node) {
 			began := r.now()
 			_, err := r.query(ctx, n, o, at, how, index)
+			if how == "local" && !n.Alone && errors.Is(err, group.ErrNoMember) { // the replica is elsewhere in the zone
+				r.Allow(notHosted)
+				_, err = r.query(ctx, n, o, at, "stale", index)
+			}
 			if r.excusesIndex(err, o, index, at) {
 				return
 			}

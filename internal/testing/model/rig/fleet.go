@@ -27,7 +27,7 @@ const FirstWide = 10_000
 // Wide reports whether the case of a seed has up to MaxNodes nodes, and the whole repertoire of faults. This is true
 // for half of the seeds from FirstWide on.
 func Wide(seed uint64) bool {
-	const stream = 8945 // leaves out the larger seeds that tests have pinned with one node in each zone
+	const stream = 19308 // leaves out the larger seeds that tests have pinned with one node in each zone
 	return seed >= FirstWide && rand.NewPCG(seed, stream).Uint64()%2 == 0
 }
 
@@ -72,6 +72,7 @@ type Network struct {
 type Node struct {
 	*fleet.Node
 	Zone    int
+	Alone   bool // no other node is in its zone
 	Exec    scheduler.Exec
 	Scanner *scan.Scanner
 	Undoer  *undo.Undoer
