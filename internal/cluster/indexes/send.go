@@ -104,7 +104,7 @@ func (s *Service) send(ctx context.Context, to name, object string, as sender) (
 }
 
 func (s *Service) step(ctx context.Context, object string, g ident.GroupID, step *globalindex.Step) error {
-	// The router would refuse the request, and keep that route.
+	// The router would refuse the request.
 	if route, known := s.Router.Table.Get(object); known && route.Group < g {
 		s.Router.ForgetRoute(object, route.Group)
 	}

@@ -145,6 +145,9 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 		c.backoff.probeWith(c.router) // the command may have waited for a lock, and have its answer by now
 		route, err := c.route(ctx)
 		if err == nil && o.Group != 0 && route.Group != o.Group {
+			if route.Group < o.Group { // the caller knows a later group of the name, and its next call must find that
+				c.router.ForgetRoute(c.name, route.Group)
+			}
 			c.retain()
 			if c.proposed {
 				return nil, fmt.Errorf("group %s was replaced before it answered: %w", o.Group, rpc.ErrNoAnswer)

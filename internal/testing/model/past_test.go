@@ -100,3 +100,12 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 		}
 	}
 }
+
+// The node that rewinds has no replica of the object, and has cached the route to an earlier group of its name.
+func TestARewindFindsAnObjectThatWasAddedAgain(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	if f := past.New(sim.Rig(nil), "").Try(10018); !f.Passing() {
+		t.Error(f)
+	}
+}
