@@ -39,6 +39,9 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	for seed := uint64(1); reached[halfRewound] == 0 && seed <= 10; seed++ {
 		try(pastCase{past.Cancels, seed})
 	}
+	for seed := uint64(1); reached["nodes that are deployed late"] == 0 && seed <= 20; seed++ { // a rare draw, likewise
+		try(pastCase{past.Rollbacks, seed})
+	}
 	for _, what := range []string{
 		"answers", "refusals", "scans", "timers", "imports", "ends", "a restore", "recoveries", "the loss of the fleet",
 		"rewinds of many rows", "commands that a rewind has held up", "refusals for a unique index",
