@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func FuzzreadTrial(f *testing.F) {
+func FuzzReadTrial(f *testing.F) {
 	add := Step{Group: "a", Type: "t", Body: []byte("\x03add\x01"), Role: Succeeded, Seen: []byte{1}}
 	for _, c := range []struct {
 		Trial
