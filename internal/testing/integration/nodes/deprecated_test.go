@@ -1,5 +1,7 @@
 package nodes_test
 
+//lint:file-ignore SA1019 These tests check that deprecated names keep working.
+
 import (
 	"bytes"
 	"errors"
