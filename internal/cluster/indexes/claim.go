@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
@@ -406,6 +407,10 @@ func (r *round) verdictOn(other *globalindex.Entry, f *finding) error {
 	}
 	switch {
 	case f.changer != protocol.ID{} && slices.ContainsFunc(r.claims, isSibling):
+		if len(f.rows) > 0 && !r.Router.Versions.FleetHas(feature.TrackedKeys) {
+			// No key can move yet. The commit of a function must get the same error as its trial, or it conflicts forever.
+			return globalindex.Taken(r.index.Name)
+		}
 		return globalindex.TakenTwice(r.index.Name, f.changer)
 	case f.isUndecided() && !r.of.Trial:
 		return globalindex.ErrContended

@@ -84,6 +84,21 @@ func (c *contest) healthyRounds(ctx context.Context) {
 	for range 4 {
 		c.round(ctx, func() {})
 	}
+	c.enrollAtOwnersExpense(ctx)
+}
+
+// enrollAtOwnersExpense repeats the last member in other clubs. Each transaction finds the key in an object that it has
+// locked itself.
+func (c *contest) enrollAtOwnersExpense(ctx context.Context) {
+	last := c.winners[len(c.winners)-1]
+	for _, n := range c.nodes {
+		for _, name := range []string{"club/3", "club/4"} {
+			e := club.Enrollment{Key: last.Key + n.Name + name, Payer: last.Club, Club: name, Member: last.Member, Blind: true}
+			if added, err := enrollPersistently(ctx, "http://"+c.web[n.Name], e); added || err != nil {
+				c.t.Fatalf("a duplicate is added: %t, %v", added, err)
+			}
+		}
+	}
 }
 
 func (c *contest) round(ctx context.Context, meanwhile func()) {
