@@ -98,6 +98,29 @@ func programs(t *testing.T) string {
 func TestEveryCommand(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
+	for name, script := range scripts(t, programs(t)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if out := onMachine(t, script); strings.Contains(out, "FAILED ") || strings.Contains(out, `{"error":`) {
+				t.Errorf("%s", out)
+			} else {
+				t.Log(out)
+			}
+		})
+	}
+}
+
+// When a long command is edited, this reports its outdated exemption before TestEveryCommand would run the command.
+func TestExemptCommandsAreStillDocumented(t *testing.T) {
+	if len(scripts(t, "")) == 0 {
+		t.Error("no machine runs any document")
+	}
+}
+
+// scripts returns the script of each machine, for the programs in the directory bin.
+// It stops the test if notRun lists a command that no document has.
+func scripts(t *testing.T, bin string) map[string]string {
+	result := make(map[string]string)
 	skipped := make(map[string]bool)
 	machines := make(map[string][]page)
 	for _, part := range parts {
@@ -108,7 +131,6 @@ func TestEveryCommand(t *testing.T) {
 			}
 		}
 	}
-	bin := programs(t)
 	for name, pages := range machines {
 		script := "export PATH=" + bin + ":$PATH HOME=/root\n" + functions
 		for _, p := range pages {
@@ -142,18 +164,12 @@ func TestEveryCommand(t *testing.T) {
 			}
 			script += ")\n"
 		}
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			if out := onMachine(t, script); strings.Contains(out, "FAILED ") || strings.Contains(out, `{"error":`) {
-				t.Errorf("%s", out)
-			} else {
-				t.Log(out)
-			}
-		})
+		result[name] = script
 	}
 	for command, found := range skipped {
 		if !found {
-			t.Errorf("no document has %q any more: remove it from notRun", command)
+			t.Fatalf("no document has %q any more: remove it from notRun", command)
 		}
 	}
+	return result
 }

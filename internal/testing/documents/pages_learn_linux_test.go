@@ -21,7 +21,7 @@ var learnPages = part{
 		"is a step of .ci/run": {"go run ./cmd/fleetd demo"},
 		"tests or measures for minutes": {
 			"go test ./...", "RAFTFLEET_INTEGRATION=1 go test -timeout 30m ./...", ".ci/run",
-			"go run ./cmd/fleetsim --for 10m", "go run ./cmd/fleetsim --level model --for 20m",
+			"go run ./cmd/fleetsim --for 10m", "go run ./cmd/fleetsim --level model --seed 10000 --for 20m",
 			"go run ./cmd/fleetsim --level space --for 15m", "go run ./cmd/fleetsim --mutants",
 			"go run ./cmd/fleetsim --level platform --for 15m", "go run ./cmd/fleetchaos --platform",
 			"RAFTFLEET_SEED=$RANDOM$RANDOM go test -v -timeout 0 ./cmd/fleetctl -run TestHazard350_ -for 15m",
