@@ -25,10 +25,12 @@ func TestHazard63_BackupsDuringFaultsRestoreWhole(t *testing.T) {
 func TestHazard63_BackupsAtTheSameTimeLackNothing(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	holdUntil(t, tuning.Runs[uint64](6, 10), []string{"backups", "calls of the bank"}, func(seed uint64) Plan {
+	plan := func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound)
 		p.Faults, p.pace, p.Duration, p.think, p.bank = Backup, time.Second, 6*time.Second, 0, true
 		p.Limit(Size{Nodes: 3, Groups: 2, Clients: 1})
 		return p
-	})
+	}
+	holdUntil(t, tuning.Runs[uint64](6, 10), []string{"backups", "calls of the bank"}, plan)
+	hold(t, plan(485682814)) // an account ended during the last backup, and the check did not wait for its removal
 }
