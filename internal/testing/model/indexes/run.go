@@ -164,6 +164,7 @@ func (r *runner) tossUp() bool { return r.random.IntN(2) == 0 }
 func (r *runner) interrupt() {
 	r.Wait(time.Duration(r.random.Int64N(int64(pick(r.random, 10*time.Millisecond, 60*time.Millisecond, 400*time.Millisecond)))))
 	r.note("  a fault begins")
+	r.shake() // calls can fail before a restart returns
 	switch r.random.IntN(8) {
 	case 0:
 		r.FillDisks(rig.FullFor)
