@@ -52,10 +52,14 @@ func FuzzRolesOfSteps(f *testing.F) {
 		return all
 	}
 	for valid, lists := range map[bool][][]Role{
-		true: {{Listed, Listed}, {Succeeded, Rejected, KeepsValue, Absent | other}, {HoldNew}, {Release, Release | other}},
+		true: {
+			{Listed, Listed}, {Succeeded, Rejected, KeepsValue, Absent | other}, {HoldNew},
+			{Release, Release | other}, {Renew, Renew | other},
+		},
 		false: {
 			{}, {Listed, Succeeded}, {Succeeded, Listed}, {Absent}, {Succeeded, Absent}, {Succeeded, Absent | other, Succeeded | other},
 			{Hold, Hold | other}, {Succeeded, Release}, {Release, Hold}, {roles}, {Succeeded, Succeeded | internal},
+			{Renew, Release | other}, {Renew, Hold | other}, {HoldNewIfFree, HoldNewIfFree | other},
 		},
 	} {
 		for _, list := range lists {
@@ -80,7 +84,7 @@ func FuzzRolesOfSteps(f *testing.F) {
 			switch {
 			case mixed, s.Role >= roles, len(locked) == 0:
 				t.Errorf("it accepts the roles %x", b)
-			case s.Role.ManagesHolds() && s.Role != Release && len(all) > 1:
+			case s.Role.ManagesHolds() && s.Role != Release && s.Role != Renew && len(all) > 1:
 				t.Errorf("it accepts a hold among other steps: %x", b)
 			case s.Role == Absent && slices.Contains(locked, s.Group):
 				t.Errorf("it accepts that a group is both locked and absent: %x", b)
