@@ -95,19 +95,17 @@ func (c *Core) scan(start Start) error {
 	if start.LastIndex <= snap.Index {
 		if start.LastIndex < snap.Index {
 			c.discardLog()
+		} else if start.Rested.Leader == 0 && c.contradictsSnapshot() { // a member that has rested was checked before
+			c.discardLog()
 		}
 		return nil
 	}
 	if l.storage == nil {
 		return fmt.Errorf("%w: a log up to %d and no storage to read it", ErrInvalidStart, start.LastIndex)
 	}
-	if snap.Index > 0 {
-		// If the log still has the last entry of the snapshot, its term shows whether the log continues the snapshot.
-		// If that entry is gone, the log was compacted up to this snapshot.
-		if at, err := l.storage.Entries(snap.Index, snap.Index+1, 1); err == nil && len(at) > 0 && at[0].Term != snap.Term {
-			c.discardLog()
-			return nil
-		}
+	if c.contradictsSnapshot() {
+		c.discardLog()
+		return nil
 	}
 	for next := snap.Index + 1; next <= start.LastIndex; {
 		entries, err := l.storage.Entries(next, start.LastIndex+1, scanBytes)
@@ -140,6 +138,17 @@ func (c *Core) scan(start Start) error {
 		}
 	}
 	return nil
+}
+
+// contradictsSnapshot reports whether the durable log has another entry in the place of the snapshot's last one. If
+// that entry is gone, the log was compacted up to this snapshot.
+func (c *Core) contradictsSnapshot() bool {
+	l := &c.log
+	if l.storage == nil || l.snapIndex == 0 {
+		return false
+	}
+	at, err := l.storage.Entries(l.snapIndex, l.snapIndex+1, 1)
+	return err == nil && len(at) > 0 && at[0].Term != l.snapTerm
 }
 
 func (c *Core) discardLog() {

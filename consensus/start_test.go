@@ -58,6 +58,11 @@ func TestStart(t *testing.T) {
 		{name: "empty log", disk: startDisk(5), state: HardState{Term: 3, Commit: 5}, last: 5, term: 3},
 		{name: "log ends before the snapshot", disk: startDisk(1, 2, 2), state: HardState{Term: 2, Commit: 3}, last: 5, term: 3, discarded: true},
 		{name: "another log at the snapshot", disk: startDisk(1, 2, 2, 2, 2, 2, 2), state: HardState{Term: 2, Commit: 3}, last: 5, term: 3, discarded: true},
+		{name: "log ends at the snapshot", disk: startDisk(1, 2, 2, 3, 3), state: HardState{Term: 3}, last: 5, term: 3},
+		{
+			name: "another log ends at the snapshot", disk: startDisk(1, 2, 2, 2, 2), state: HardState{Term: 3, Commit: 3},
+			last: 5, term: 3, discarded: true,
+		},
 		{name: "older log behind the snapshot", disk: startDisk(5, 2, 2), state: HardState{Term: 2, Commit: 3}, last: 5, term: 3, discarded: true},
 		{name: "term of the state lost", disk: startDisk(5, 3, 6), state: HardState{Term: 4, Vote: 2, Commit: 5}, last: 7, term: 6},
 		{name: "entries kept under a damaged snapshot", disk: startDisk(5), snapshot: SnapshotMeta{Index: 5, Term: 3, Config: voters(2, 1)}, err: ErrInvalidStart},
