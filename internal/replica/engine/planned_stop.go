@@ -102,6 +102,7 @@ const (
 	// restartWindow is how long elections are hurried after the planned stop of a peer, and after its return.
 	restartWindow = time.Minute
 	maxHurried    = 5
+	patientTurns  = 2
 )
 
 func (h *Health) noteRestart() { h.restartUntil.Store(h.exec.Monotonic() + int64(restartWindow)) }
@@ -109,7 +110,7 @@ func (h *Health) noteRestart() { h.restartUntil.Store(h.exec.Monotonic() + int64
 // hurryElection makes a member campaign soon if it is awake without a leader around a planned restart. The restart
 // leaves sleeping groups without leaders. Such a group may be woken by something other than a call, or by a candidate
 // that cannot win because it has just returned. Calls would then wait for an election timeout. The voters take turns,
-// and none interrupts an election in a new term.
+// and none interrupts an election in a new term, unless it has not voted there and has waited for patientTurns.
 func (m *member) hurryElection() {
 	h := &m.host.Health
 	if m.core.Leader() != 0 || m.core.Asleep() {
@@ -133,7 +134,9 @@ func (m *member) hurryElection() {
 			if m.core.Leader() != 0 || m.core.Asleep() || m.fenced != 0 || h.wal.Full() || !h.mayBeHeard() {
 				return
 			}
-			if m.core.Status().DurableTerm == m.core.Term() {
+			// A candidate with a short log can depose a leader, and then get no votes.
+			isStuck := m.core.HardState().Vote == 0 && r.hurried > patientTurns
+			if m.core.Status().DurableTerm == m.core.Term() || isStuck {
 				m.core.Campaign()
 				m.loop.touch(m)
 			}
