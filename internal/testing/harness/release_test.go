@@ -117,19 +117,27 @@ func upgradeWhileStopped(t *testing.T, ctx context.Context, f *localfleet.Fleet,
 	for _, n := range upgraded {
 		must(t, n.AwaitActive(ctx))
 	}
-	comeBack := func() {
+	comeBack := func(mayStop bool) {
 		t.Helper()
 		must(t, last.Start())
+		stopped := false
 		await(t, ctx, f, "the old member to be refused", func(s view.Status) error {
+			// It may get an entry of the new version before its first heartbeat. Only running nodes are reported.
+			stopped = mayStop && strings.Contains(localfleet.LastLines(last.Log, 1000), "upgrade this node")
+			if stopped {
+				return nil
+			}
 			if !slices.ContainsFunc(s.Problems, func(p view.Problem) bool { return p.Thing == last.Name && strings.Contains(p.Reason, reason) }) {
 				return errors.New("no problem names it")
 			}
 			return nil
 		})
-		awaitRefusalInLog(last)
+		if !stopped {
+			awaitRefusalInLog(last)
+		}
 		last.Kill()
 	}
-	comeBack()
+	comeBack(false)
 
 	// The cluster version rises without that member, and it comes back once more.
 	await(t, ctx, f, "the old member to be forgotten", func(view.Status) error {
@@ -142,7 +150,7 @@ func upgradeWhileStopped(t *testing.T, ctx context.Context, f *localfleet.Fleet,
 		}
 		return nil
 	})
-	comeBack()
+	comeBack(true)
 	last.Binary = today
 	must(t, last.Restart(ctx))
 	settle()
