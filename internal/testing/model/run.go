@@ -299,7 +299,7 @@ func (r *runner) returned(number int, outcome Outcome, err error, noJSON bool) {
 		}
 		r.report.Calls++
 		switch {
-		case r.model.shaken && (outcome == unknown || outcome == notDone):
+		case r.model.shaken && (outcome == unknown || outcome == notDone || outcome == overloaded):
 			r.report.Allow(afterFault)
 		case outcome == unfit && r.model.upgraded < Nodes:
 			r.report.Allow(oldBuild)

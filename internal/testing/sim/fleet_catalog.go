@@ -3,7 +3,9 @@ package sim
 import (
 	"bytes"
 	"io"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -208,5 +210,9 @@ func (f *fleetRun) unnamedGroup(g *groupModel) {
 	n.group = 0
 	if f.rooms != nil {
 		f.rooms.gone(g.name)
+	}
+	if _, ended := f.catalog.machine.Ended(g.id); ended && f.tellers != nil && slices.Contains(f.tellers.names, n) {
+		// The planner keeps its replicas for 61 s, and the nodes then need a moment to delete them.
+		f.accountGoneBy = f.now + int64(66*time.Second)
 	}
 }

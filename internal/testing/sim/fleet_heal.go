@@ -39,13 +39,11 @@ func (f *fleetRun) heal() {
 	if f.rooms != nil {
 		limit += time.Minute + 2*roomUnused // until rooms end, and their members are deleted
 	}
-	if f.tellers != nil && f.plan.Faults&Backup != 0 {
-		limit += 30 * time.Second // an account without a successful command ends, and lingers this long for a backup
-	}
 	if f.plan.Faults&Erase != 0 {
 		limit += 2 * time.Minute // for one that runs and the next, which wait for ended groups
 	}
-	if !f.runUntil(f.now+int64(limit), f.allWell) && f.failure == nil {
+	well := f.runUntil(f.now+int64(limit), f.allWell) || f.runUntil(f.accountGoneBy, f.allWell)
+	if !well && f.failure == nil {
 		f.unhealed("%s; %s", f.problemOf(), f.groupOf(f.catalog.id).describe())
 		return
 	}

@@ -12,6 +12,8 @@ import (
 type fleetRun struct {
 	beside    circumstances
 	freeSlots []*keySlot
+	// accountGoneBy is when the replicas of the last account that has ended must be deleted.
+	accountGoneBy int64
 
 	*world
 	machines []*machine // by place

@@ -22,6 +22,10 @@ var (
 		Reason: "a call is refused",
 		Burst:  100, PerMille: 30, Focused: 200,
 	}
+	notCopied = driver.Allowance{
+		Reason: "a backup or a restore fails",
+		Of:     driver.Cases, Burst: 3, PerMille: 100,
+	}
 	afterFault = driver.Allowance{
 		Reason: "a call fails soon after a fault",
 		Burst:  10, PerMille: 2,
@@ -233,6 +237,8 @@ func (r *runner) copy(o *object) {
 	}
 	if r.note("  %s: %v", name, err); err == nil {
 		r.objects = append(r.objects, copied)
+	} else {
+		r.Allow(notCopied)
 	}
 }
 

@@ -34,7 +34,7 @@ func (a Allowance) Limit(counts map[string]int, focused bool) int {
 func (a Allowance) Check(used int, counts map[string]int, focused bool) (line string, err error) {
 	limit := a.Limit(counts, focused)
 	if used > limit {
-		err = fmt.Errorf("this allowance has exceeded its cap: %s", a.Reason)
+		err = fmt.Errorf("this allowance has exceeded its cap: %s (%d of at most %d)", a.Reason, used, limit)
 	}
 	return fmt.Sprintf("%8d of at most %d: %s\n", used, limit, a.Reason), err
 }
