@@ -34,6 +34,8 @@ type mutantRow struct {
 	CPU     float64 `json:"cpu_seconds"` // CPU time, which does not depend on other work on the machine
 	Replay  string  `json:"replay,omitempty"`
 	Error   string  `json:"error,omitempty"`
+
+	broken bool // a check fails without the bug
 }
 
 // by says what found the bug.

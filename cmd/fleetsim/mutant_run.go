@@ -92,7 +92,7 @@ func (r *mutantRow) runTest(ctx context.Context, g *plantedBuild, m *mutants.Mut
 	o, err := g.schemata.Test(ctx, g.root, g.dir, m)
 	r.CPU += o.CPU.Seconds()
 	if err != nil {
-		r.Error = err.Error()
+		r.Error, r.broken = err.Error(), errors.Is(err, mutants.ErrBrokenTest)
 		return
 	}
 	if !o.Caught {

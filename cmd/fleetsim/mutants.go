@@ -191,7 +191,10 @@ func (t *trial) run(ctx context.Context, s *settings, g *plantedBuild) {
 		default:
 			t.row.runProgram(ctx, &limited, g, t.mutant, a.attempt)
 		}
-		if t.row.Caught || ctx.Err() != nil {
+		if t.row.Caught && a.level != levelTest && t.mutant != nil {
+			t.row.confirm(ctx, g, a.args)
+		}
+		if t.row.Caught || t.row.broken || ctx.Err() != nil {
 			return
 		}
 	}

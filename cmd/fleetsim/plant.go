@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/testing/mutants"
 )
@@ -28,6 +29,8 @@ func init() { plantedBug = planted.Name }
 
 // plantedBuild is a folder with programs that have planted bugs.
 type plantedBuild struct {
+	controls sync.Map // the commands that have passed without a bug
+
 	root, dir string
 	schemata  *mutants.Schemata
 	binary    string // with all bugs except those that need their own build

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"flag"
+	"os"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 	"github.com/raftfleet/raftfleet/internal/testing/model/indexes"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
+	"github.com/raftfleet/raftfleet/internal/testing/mutants"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
@@ -47,6 +49,7 @@ func search(t *testing.T, m driver.Runner, few, many uint64) {
 	if *seedCount == 0 {
 		s.ShrinkRuns = 50
 	}
+	s.IgnoreCaps = os.Getenv(mutants.Switch) != "" // only a violation catches a planted bug
 	if !s.Run(t.Context(), t.Output(), m) {
 		t.Fail()
 	}

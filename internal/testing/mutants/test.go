@@ -28,7 +28,7 @@ type Outcome struct {
 // seeds, rounds and time. A test that also fails without the bug catches nothing, and the error is ErrBrokenTest.
 func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant) (Outcome, error) {
 	quick, err := s.test(ctx, root, dir, m, "RAFTFLEET_MORE=", time.Minute)
-	if quick.Caught || err != nil && !errors.Is(err, ErrTimedOut) {
+	if quick.Caught || errors.Is(err, ErrBrokenTest) || err != nil && !errors.Is(err, ErrTimedOut) {
 		return quick, err
 	}
 	o, err := s.test(ctx, root, dir, m, "RAFTFLEET_MORE=1", 5*time.Minute)

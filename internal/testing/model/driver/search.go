@@ -14,6 +14,8 @@ import (
 
 // A Search tries the same seeds with several models, and gives them equal shares of the time.
 type Search struct {
+	IgnoreCaps bool // only a violation fails the search
+
 	First, Count uint64   // of the seeds; a Count of 0 means no limit
 	Pinned       []uint64 // further seeds, which follow the last one
 	Workers      int      // how many cases run at a time; 0 means 1
@@ -41,7 +43,7 @@ func (s Search) Run(ctx context.Context, out io.Writer, models ...Runner) (passe
 		r.failure.Shrink(s.ShrinkRuns)
 		fmt.Fprint(out, r.failure)
 	}
-	return passed
+	return passed || s.IgnoreCaps && r.failure == nil
 }
 
 type running struct {
