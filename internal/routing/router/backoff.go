@@ -48,6 +48,9 @@ type backoff struct {
 	unreachable bool
 	probe       *probe // of that node, since it has not answered; may be nil
 	past        int    // the rounds that went to earlier lives of the group
+	// refuser is the node of the last attempt that has failed, and refusals how many in a row have failed there.
+	refuser  ident.NodeID
+	refusals int
 }
 
 // level returns how long to pause after a round, as the tries of Router.Backoff. The pauses start over with each life
@@ -102,6 +105,10 @@ func (b *backoff) note(asked cache.Route, err error) {
 		b.early++ // the preferred leader of a new group may just not have started yet
 		return
 	}
+	if asked.Leader != b.refuser {
+		b.refuser, b.refusals = asked.Leader, 0
+	}
+	b.refusals++
 	switch b.failed = true; {
 	case errors.Is(err, rpc.ErrNoAnswer):
 		b.asked, b.again, b.unreachable = asked, b.exec.Now().Add(attemptTimeout), false
@@ -128,6 +135,12 @@ func (b *backoff) probeWith(r *Router) {
 func (b *backoff) avoids(route cache.Route) bool {
 	return b != nil && b.times > 0 && !b.unreachable && !b.probe.confirmed() && route.Leader == b.asked.Leader &&
 		(b.asked.Term == 0 || route.Term <= b.asked.Term) && b.exec.Now().Before(b.again)
+}
+
+// keepsFailingAt reports whether a call that knows no leader should ask another node. One that has just started may
+// not know for a while who leads.
+func (b *backoff) keepsFailingAt(node ident.NodeID) bool {
+	return b != nil && b.refuser == node && b.refusals >= 2
 }
 
 // others returns the members without the node that did not answer, or could not be reached: gossip notices that seconds later. It returns all members if no other is left, or if

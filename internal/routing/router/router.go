@@ -240,6 +240,9 @@ func (r *Router) choose(reply LocateReply, avoid *backoff) (route cache.Route, k
 		if !avoid.first() && r.Rand(2) == 0 {
 			i = r.Rand(len(members))
 		}
+		if avoid.keepsFailingAt(members[i]) {
+			i = (i + 1) % len(members)
+		}
 		route.Leader = members[i]
 	}
 	return route, known
