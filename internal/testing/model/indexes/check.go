@@ -22,7 +22,7 @@ var (
 	}
 	duringDeploy = driver.Allowance{
 		Reason: "a call fails while builds differ, or before their indexes are ready",
-		Burst:  450, PerMille: 120, Focused: 400,
+		Burst:  450, PerMille: 75, Focused: 400,
 	}
 	ownDuplicate = driver.Allowance{
 		Reason: "a call gets ErrDuplicate, and has put one key twice itself",
@@ -34,7 +34,7 @@ var (
 	}
 	rowMoved = driver.Allowance{
 		Reason: "a page lacks a row that has changed its key meanwhile, or is read beside a rewind, a restore or a removal",
-		Burst:  270, PerMille: 110, Focused: 180,
+		Burst:  270, PerMille: 70, Focused: 180,
 	}
 	operatorRefused = driver.Allowance{
 		Reason: "a rewind or a restore fails for another reason than a duplicate",
