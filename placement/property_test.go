@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"reflect"
@@ -152,6 +153,10 @@ func TestPropertyAReturnedNodeIsTreatedAsASuspectOne(t *testing.T) {
 			}
 		}
 		a, b := returned.Plan(), suspect.Plan()
+		// The order may differ: a drain is more urgent if the members that stay are on nodes that do not run.
+		for _, targets := range [][]Target{a.Targets, b.Targets} {
+			slices.SortFunc(targets, func(a, b Target) int { return cmp.Compare(a.Group, b.Group) })
+		}
 		same := slices.EqualFunc(a.Targets, b.Targets, func(a, b Target) bool {
 			return a.Group == b.Group && slices.Equal(a.Members, b.Members) && a.Leader == b.Leader && a.Cause.Kind == b.Cause.Kind
 		})

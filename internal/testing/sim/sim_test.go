@@ -49,7 +49,7 @@ func holdUntil(t *testing.T, least uint64, wanted []string, plan func(seed uint6
 	counts := make(map[string]int64)
 	missing := func(name string) bool { return counts[name] == 0 }
 	for seed := uint64(0); seed < max(least, *fleetSeeds) || slices.ContainsFunc(wanted, missing); seed++ {
-		if seed >= max(most, *fleetSeeds) {
+		if seed >= max(most, least, *fleetSeeds) {
 			t.Fatalf("not all of %q happen in %d seeds: %v", wanted, seed, counts)
 		}
 		for name, n := range hold(t, plan(first+seed)).Counts {
