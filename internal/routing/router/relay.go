@@ -20,11 +20,41 @@ func (r *Router) relayFor(to ident.NodeID) ident.NodeID {
 	if !r.Peers.Hears(to) {
 		return 0
 	}
-	connected := slices.DeleteFunc(r.Wire.Peers(), func(p wire.PeerStatus) bool { return p.Node == to || !p.Calls.Connected })
-	if len(connected) == 0 {
+	connections := r.Wire.Peers()
+	relays := lastHeard(connections, to)
+	if len(relays) == 0 && len(connections) > 0 { // the other connections may have been closed because they were idle
+		relays = slices.DeleteFunc(r.Peers.Active(), func(node ident.NodeID) bool {
+			failed := func(p wire.PeerStatus) bool { return p.Node == node && p.Calls.Err != nil }
+			return node == to || slices.ContainsFunc(connections, failed)
+		})
+	}
+	if len(relays) == 0 {
 		return 0
 	}
-	latest := slices.MaxFunc(connected, func(a, b wire.PeerStatus) int { return a.Calls.Heard.Compare(b.Calls.Heard) }).Calls.Heard
-	connected = slices.DeleteFunc(connected, func(p wire.PeerStatus) bool { return latest.Sub(p.Calls.Heard) > relaySilence })
-	return connected[r.Rand(len(connected))].Node
+	return relays[r.Rand(len(relays))]
+}
+
+// lastHeard returns the connected nodes that have answered most recently, apart from one.
+func lastHeard(connections []wire.PeerStatus, except ident.NodeID) (nodes []ident.NodeID) {
+	heard := func(p wire.PeerStatus) time.Time {
+		switch {
+		case p.Node == except || !p.Calls.Connected:
+			return time.Time{}
+		case p.Consensus.Heard.After(p.Calls.Heard): // the connection for calls may rest
+			return p.Consensus.Heard
+		}
+		return p.Calls.Heard
+	}
+	var latest time.Time
+	for _, p := range connections {
+		if heard(p).After(latest) {
+			latest = heard(p)
+		}
+	}
+	for _, p := range connections {
+		if !heard(p).IsZero() && latest.Sub(heard(p)) <= relaySilence {
+			nodes = append(nodes, p.Node)
+		}
+	}
+	return nodes
 }

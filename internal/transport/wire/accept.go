@@ -155,15 +155,25 @@ func (t *Transport) leaveInbound(h hello, conn net.Conn) {
 
 // receiveMessages passes consensus messages to the handler until the connection ends.
 func (t *Transport) receiveMessages(conn net.Conn, h hello) error {
-	pong := appendFrame(nil, kindPong)
-	patient := &timeoutReader{conn: conn, silence: t.silence(), heard: func(now time.Time) error {
+	pongFrame, withheld := appendFrame(nil, kindPong), false
+	pong := func(now time.Time) error {
+		withheld = false
 		if err := conn.SetWriteDeadline(now.Add(t.silence())); err != nil {
 			return err
 		}
-		_, err := conn.Write(pong)
+		_, err := conn.Write(pongFrame)
 		return err
-	}}
+	}
+	patient := &timeoutReader{conn: conn, silence: t.silence()}
+	patient.heard = func(now time.Time) error {
+		withheld = patient.arrived <= maxReceiptBytes && t.queueReceipt(process{h.node, h.boot})
+		if withheld {
+			return nil
+		}
+		return pong(now)
+	}
 	frames := newFrameReader(patient, t.largestFrame())
+	t.allowRest(patient, frames)
 	frames.counted = true
 	var slab [][]byte // the slices for the handler are cut from it, to allocate less often
 	for frames.fill() {
@@ -186,7 +196,15 @@ func (t *Transport) receiveMessages(conn net.Conn, h hello) error {
 				if refusal != nil {
 					return refusal
 				}
-			case kind == kindPing && len(payload) == 0: // patient has answered
+			case kind == kindReceipt && len(payload) == 0:
+				if l := t.existingLink(h.node, Consensus); l != nil {
+					l.hear(h.boot, time.Now())
+				}
+			case kind == kindPing && len(payload) == 0 && withheld: // the receipts may not get through
+				if err := pong(time.Now()); err != nil {
+					return err
+				}
+			case (kind == kindPing || kind == kindRest) && len(payload) == 0: // patient has answered
 			default:
 				return frames.unexpected(h.class)
 			}

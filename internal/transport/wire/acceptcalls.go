@@ -19,8 +19,8 @@ type Witness interface {
 // A CallerTracker is a Handler that stops working for callers that are gone. Disconnected does not tell of all of them: this node has no consensus
 // connection to one that only calls.
 type CallerTracker interface {
-	// CallerLost is called when a node's connection for calls has ended, so that its requests can get no answers. The node may have a newer one
-	// already. It must not block.
+	// CallerLost is called when a node's connection for calls has ended with requests that can get no answers now.
+	// The node may have a newer one already. It must not block.
 	CallerLost(from ident.NodeID)
 }
 
@@ -49,13 +49,13 @@ func (t *Transport) receiveCalls(conn net.Conn, h hello) error {
 	go func() {
 		defer close(wrote)
 		w := boxWriter{box: &c.out, conn: conn, timeout: t.cfg.stall}
-		if w.run(t.cfg.keepAlive, false, stop) != nil {
+		if w.run(t.untilTick, stop) != nil {
 			conn.Close() // ends the reader
 		}
 	}()
 	err := c.read(h)
 	conn.Close()
-	if tracker, ok := t.cfg.Handler.(CallerTracker); ok && !h.oneOff {
+	if tracker, ok := t.cfg.Handler.(CallerTracker); ok && !h.oneOff && c.held.Load() > 0 {
 		tracker.CallerLost(h.node)
 	}
 	stop <- err
@@ -70,6 +70,7 @@ func (t *Transport) receiveCalls(conn net.Conn, h hello) error {
 func (c *caller) read(h hello) error {
 	patient := &timeoutReader{conn: c.conn, silence: c.t.silence(), heard: c.pong}
 	frames := newFrameReader(patient, c.t.largestFrame())
+	c.t.allowRest(patient, frames)
 	witness, _ := c.t.cfg.Handler.(Witness)
 	for frames.fill() {
 		idle := true
@@ -90,7 +91,7 @@ func (c *caller) read(h hello) error {
 					}
 					payload = rest
 				}
-			case kind == kindPing && len(payload) == 0: // patient has answered
+			case (kind == kindPing || kind == kindRest) && len(payload) == 0: // patient has answered
 			default:
 				return frames.unexpected(h.class)
 			}

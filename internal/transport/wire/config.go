@@ -45,7 +45,7 @@ func (c Class) LogValue() slog.Value { return slog.StringValue(c.String()) }
 // Protocol versions that this package speaks.
 const (
 	ProtocolMin = 2
-	ProtocolMax = 2
+	ProtocolMax = 3
 )
 
 // Config configures a Transport. Node, Boot, Listener, Resolve and Handler are required.
@@ -143,8 +143,8 @@ type Handler interface {
 	Snapshot(from ident.NodeID, header []byte, body io.Reader) error
 
 	// Connected is called when this node's own consensus connection to another node
-	// is open, and Disconnected when that connection is lost. For each node the two
-	// calls alternate.
+	// is open, and Disconnected when that connection is lost. A connection that is
+	// closed because nobody uses it is not lost.
 	Connected(node ident.NodeID, boot uint64)
 	Disconnected(node ident.NodeID)
 }

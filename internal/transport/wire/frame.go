@@ -29,6 +29,8 @@ const (
 	kindEnd       byte = 9  // snapshot: total u64
 	kindAbort     byte = 10 // snapshot: reason, text
 	kindResult    byte = 11 // snapshot: status u8, text
+	kindRest      byte = 12 // no payload; the dialer sends no pings until its next frame
+	kindReceipt   byte = 13 // no payload; a pong for the consensus connection in the other direction
 )
 
 const (

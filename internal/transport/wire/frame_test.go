@@ -179,18 +179,19 @@ func FuzzFrames(f *testing.F) {
 // FuzzHandshake reads any bytes as the first bytes of either side. A message that can be decoded must
 // encode to the same bytes.
 func FuzzHandshake(f *testing.F) {
-	greeting := (&hello{min: ProtocolMax, max: ProtocolMax, class: Calls, wanted: 3, card: card{fleet: 1, node: 2, boot: 4}}).append(nil)
-	refusal := (&welcome{refusal: refusedFleet, protocol: ProtocolMax, reason: "no", card: card{fleet: 1, node: 2, boot: 4}}).append(nil)
+	from := card{fleet: 1, node: 2, boot: 4}
+	greeting := (&hello{min: ProtocolMin, max: ProtocolMin, class: Calls, wanted: 3, card: from}).append(nil)
+	refusal := (&welcome{refusal: refusedFleet, protocol: ProtocolMin, reason: "no", card: from}).append(nil)
 	seeds := fuzzseeds.Seeds{}
 	seeds.Bytes("hello", greeting)
 	seeds.Bytes("welcome", refusal)
 	seeds.Bytes("proof", (&proof{refusal: refusedIdentity, state: state{1, 2, 3, 4, 5}, reason: "no"}).append(nil))
 	seeds.Add("empty", []byte{})
 	seeds.Add("hello-of-later-versions", (&hello{min: 7, max: 9, class: Consensus, card: card{fleet: 1, node: 2, boot: 4}}).append(nil))
-	seeds.Add("hello-of-an-unknown-class", (&hello{min: ProtocolMax, max: ProtocolMax, class: 99, card: card{fleet: 1, node: 2, boot: 4}}).append(nil))
-	seeds.Add("hello-of-nobody", (&hello{min: ProtocolMax, max: ProtocolMax, class: Calls}).append(nil))
+	seeds.Add("hello-of-an-unknown-class", (&hello{min: ProtocolMin, max: ProtocolMin, class: 99, card: from}).append(nil))
+	seeds.Add("hello-of-nobody", (&hello{min: ProtocolMin, max: ProtocolMin, class: Calls}).append(nil))
 	seeds.Add("welcome-huge-reason", fuzzseeds.With(refusal, 16, 0xff, 0xff))
-	seeds.Add("welcome-unknown-refusal", (&welcome{refusal: 200, protocol: ProtocolMax, card: card{fleet: 1, node: 2, boot: 4}}).append(nil))
+	seeds.Add("welcome-unknown-refusal", (&welcome{refusal: 200, protocol: ProtocolMin, card: from}).append(nil))
 	seeds.Add("http", []byte("GET / HTTP/1.1\r\n\r\n"))
 	fuzzseeds.Keep(f, seeds)
 	f.Fuzz(func(t *testing.T, data []byte) {

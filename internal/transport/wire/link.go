@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -23,7 +24,6 @@ type link struct {
 	home   *atomic.Pointer[link] // where Transport.link finds it; nil for CallAddr
 	ctx    context.Context
 	cancel context.CancelFunc
-	heard  atomic.Int64 // Unix time in nanoseconds
 	// newest is the last process of the node that any connection has met.
 	newest atomic.Uint64
 
@@ -49,7 +49,7 @@ func (t *Transport) newLink(to ident.NodeID, class Class) *link {
 	return l
 }
 
-// run keeps the link connected until it is canceled or its node is no longer known.
+// run keeps the link connected while it is in use, until it is canceled or its node is no longer known.
 func (l *link) run() {
 	defer l.cancel()
 	var pauses backoff
@@ -72,6 +72,9 @@ func (l *link) run() {
 		var pause time.Duration
 		if err != nil {
 			l.unreachable(err)
+			if l.class == Consensus && len(logged) == 0 {
+				l.t.redialRestingCalls(l.to)
+			}
 			if s := failureKey(addr, err); !logged[s] {
 				logged[s] = true
 				l.logFailure(addr, err)
@@ -85,6 +88,11 @@ func (l *link) run() {
 			if l.ctx.Err() != nil {
 				l.end(ErrClosed)
 				return
+			}
+			if err == errIdle {
+				pauses.reset()
+				l.awaitWork()
+				continue
 			}
 			l.t.cfg.Logger.Info("connection lost", "peer", l.to, "class", l.class, "addr", addr, "reason", err)
 			// After a short connection, pause before the next one. Otherwise two
@@ -130,14 +138,18 @@ func (l *link) pause(d time.Duration, addr string, known uint64) {
 // serve uses a connection until it is lost or the link is canceled, and returns the reason.
 func (l *link) serve(conn net.Conn, w welcome, addr string) error {
 	l.out.mu.Lock()
+	level := slog.LevelInfo
+	if l.last == nil && !l.out.activity.heardAt.IsZero() { // the last connection was only idle
+		level = slog.LevelDebug
+	}
 	l.boot, l.last, l.conn = w.boot, nil, conn
-	l.heard.Store(time.Now().UnixNano())
+	l.out.activity = activity{quiet: w.protocol >= quietProtocol, heardAt: time.Now()}
 	l.out.down, l.tries = nil, 0
 	l.out.parked = false
 	l.out.mu.Unlock()
 	if l.home != nil { // with CallAddr the other process was not judged, and logging each call would be too much
 		l.t.met(process{l.to, w.boot}, nil)
-		l.t.cfg.Logger.Info("connected", "peer", l.to, "class", l.class, "addr", addr)
+		l.t.cfg.Logger.Log(l.ctx, level, "connected", "peer", l.to, "class", l.class, "addr", addr)
 	}
 	if l.class == Consensus {
 		l.t.cfg.Handler.Connected(l.to, w.boot)
@@ -148,28 +160,33 @@ func (l *link) serve(conn net.Conn, w welcome, addr string) error {
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
-		err := l.read(conn)
+		err := l.read(conn, w.boot)
 		conn.Close() // ends a writer that is blocked
 		gone <- err
 	}()
-	writer := boxWriter{box: &l.out, conn: conn, timeout: l.t.cfg.stall}
+	writer := boxWriter{box: &l.out, conn: conn, timeout: l.t.cfg.stall, onTick: l.tick}
 	if pruner, ok := l.t.cfg.Handler.(Pruner); ok && l.class == Consensus {
 		writer.obsolete = pruner.Obsolete
 	}
-	err := writer.run(l.t.cfg.keepAlive, true, gone)
+	err := writer.run(l.t.untilTick, gone)
 	conn.Close()
 	<-read
 	select {
 	case why := <-gone: // the reader's error is more precise than that of a Write, unless we closed the connection
-		if !errors.Is(why, net.ErrClosed) {
+		if err != errIdle && !errors.Is(why, net.ErrClosed) {
 			err = why
 		}
 	default:
 	}
 	unhook()
 
+	if err == errIdle {
+		l.disconnected(nil)
+		return err
+	}
 	l.disconnected(err)
 	if l.class == Consensus {
+		l.t.redialRestingCalls(l.to)
 		l.t.cfg.Handler.Disconnected(l.to)
 	}
 	return err
@@ -188,11 +205,12 @@ func (l *link) leave(boot uint64) {
 }
 
 // read receives pongs, and answers to calls.
-func (l *link) read(conn net.Conn) error {
-	patient := &timeoutReader{conn: conn, silence: l.t.silence(), heard: func(now time.Time) error {
-		l.heard.Store(now.UnixNano())
+func (l *link) read(conn net.Conn, boot uint64) error {
+	patient := &timeoutReader{conn: conn, silence: l.t.silence(), deadline: l.readDeadline}
+	patient.heard = func(now time.Time) error {
+		l.hear(boot, now)
 		return nil
-	}}
+	}
 	frames := newFrameReader(patient, l.t.largestFrame())
 	var answers []answered
 	for frames.fill() {

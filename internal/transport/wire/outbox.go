@@ -25,6 +25,10 @@ type outbox struct {
 	hasBeat bool
 	ping    bool
 	pong    bool
+	rest    bool
+	receipt bool // it waits for a heartbeat
+
+	activity activity
 
 	parked bool          // the writer sleeps, or is about to
 	wake   chan struct{} // wakes it, capacity 1
@@ -183,11 +187,13 @@ func (o *outbox) setPong() {
 	o.mu.Unlock()
 }
 
-// tick requests a ping, and releases the memory of blocks that were not used since the last tick.
-func (o *outbox) tick(ping bool) {
+// hasWork reports whether a message or a heartbeat is queued. The caller holds mu.
+func (o *outbox) hasWork() bool { return o.waiting > 0 || o.hasBeat }
+
+// tick releases the memory of blocks that were not used since the last tick.
+func (o *outbox) tick() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.ping = o.ping || ping
 	if !o.busy && o.waiting == 0 {
 		o.blocks, o.free = nil, nil
 	}
@@ -204,6 +210,9 @@ func (o *outbox) take(used, urgent []byte) (block, ahead []byte) {
 		o.free = append(o.free, used[:0])
 	}
 	o.inflight = 0
+	if o.hasWork() {
+		o.activity.use()
+	}
 	ahead = o.takeUrgent(urgent)
 	if o.waiting == 0 {
 		o.parked = len(ahead) == 0
@@ -227,8 +236,15 @@ func (o *outbox) takeUrgent(dst []byte) []byte {
 	if o.pong {
 		dst, o.pong = appendFrame(dst, kindPong), false
 	}
+	if o.rest {
+		dst, o.rest = appendFrame(dst, kindRest), false
+	}
+	if o.hasBeat && o.receipt {
+		dst, o.receipt = appendFrame(dst, kindReceipt), false
+	}
 	if o.hasBeat {
 		dst, o.hasBeat = appendFrame(dst, kindHeartbeat, o.beat), false
+		o.activity.beatTicks = 2
 	}
 	if o.ping {
 		dst, o.ping = appendFrame(dst, kindPing), false
@@ -247,5 +263,6 @@ func (o *outbox) drop() {
 // disconnected resets what concerned the lost connection. The caller holds mu.
 func (o *outbox) disconnected() {
 	o.inflight = 0
-	o.ping, o.pong = false, false
+	o.ping, o.pong, o.rest, o.receipt = false, false, false, false
+	o.activity.beatTicks, o.activity.resting = 0, false
 }

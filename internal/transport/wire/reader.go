@@ -162,6 +162,9 @@ type timeoutReader struct {
 	until   time.Time
 	heard   func(now time.Time) error // called when something arrives, a few times within silence; nil for nothing
 	heardAt time.Time
+	arrived int // bytes since heard last returned
+	// deadline, if set, is asked when the silence has lasted too long. The reader waits until the time that it returns.
+	deadline func() time.Time
 }
 
 // renew restarts the deadline, also for a Read in progress.
@@ -178,13 +181,28 @@ func (p *timeoutReader) Read(b []byte) (int, error) {
 		}
 	}
 	n, err := p.conn.Read(b)
+	for n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && p.extend() {
+		n, err = p.conn.Read(b)
+	}
 	if err == nil && p.heard != nil {
+		p.arrived += n
 		if now = time.Now(); now.Sub(p.heardAt) > p.silence/8 {
 			p.heardAt, err = now, p.heard(now)
+			p.arrived = 0
 		}
 	}
 	if err != nil && errors.Is(err, os.ErrDeadlineExceeded) {
 		err = fmt.Errorf("%w: for %v", ErrSilent, p.silence)
 	}
 	return n, err
+}
+
+// extend sets a later deadline for one Read, and reports whether there is one.
+func (p *timeoutReader) extend() bool {
+	if p.deadline == nil {
+		return false
+	}
+	later := p.deadline()
+	p.until = time.Time{}
+	return time.Now().Before(later) && p.conn.SetReadDeadline(later) == nil
 }

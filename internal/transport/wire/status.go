@@ -23,7 +23,7 @@ type LinkStatus struct {
 	Queued    int       // bytes that wait or are being written
 	Pending   int       // calls without an answer
 	Tries     int       // dials that failed since the last handshake
-	Err       error     // why it is not connected, nil if it was not tried yet
+	Err       error     // why it is not connected, nil if it was not tried yet or is not in use
 }
 
 // Peers returns the status of all nodes to which something was sent, ordered by NodeID.
@@ -50,7 +50,7 @@ func (l *link) status() LinkStatus {
 	return LinkStatus{
 		Used:      true,
 		Connected: l.boot != 0,
-		Heard:     time.Unix(0, l.heard.Load()),
+		Heard:     l.out.activity.heardAt,
 		Queued:    l.out.waiting + l.out.inflight,
 		Pending:   l.calls.active,
 		Tries:     l.tries,

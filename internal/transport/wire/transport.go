@@ -22,6 +22,8 @@ type Transport struct {
 	started time.Time     // base of clock
 	limited *loglimit.Log
 
+	sendsHeartbeats atomic.Bool // SendHeartbeat has been called
+
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // every goroutine of the transport
@@ -150,6 +152,7 @@ func (t *Transport) Send(to ident.NodeID, encode func(dst []byte) []byte) error 
 // that was not sent yet, and does nothing if the node cannot be reached.
 // An empty heartbeat replaces none.
 func (t *Transport) SendHeartbeat(to ident.NodeID, payload []byte) {
+	t.sendsHeartbeats.Store(true)
 	if l, err := t.link(to, Consensus); err == nil && len(payload) <= l.out.maxMessage {
 		l.out.setBeat(payload)
 	}
@@ -157,10 +160,8 @@ func (t *Transport) SendHeartbeat(to ident.NodeID, payload []byte) {
 
 // link returns the outgoing connection of a class to a node, and creates it at the first use.
 func (t *Transport) link(to ident.NodeID, class Class) (*link, error) {
-	if p := (*t.peers.Load())[to]; p != nil {
-		if l := p.links[class-1].Load(); l != nil {
-			return l, nil
-		}
+	if l := t.existingLink(to, class); l != nil {
+		return l, nil
 	}
 	if _, ok := t.cfg.Resolve(to); !ok {
 		return nil, notSent(to, ErrUnknownNode)
@@ -179,6 +180,14 @@ func (t *Transport) link(to ident.NodeID, class Class) (*link, error) {
 		t.wg.Go(l.run)
 	}
 	return l, nil
+}
+
+// existingLink returns nil if the link has not been used.
+func (t *Transport) existingLink(to ident.NodeID, class Class) *link {
+	if p := (*t.peers.Load())[to]; p != nil {
+		return p.links[class-1].Load()
+	}
+	return nil
 }
 
 func (t *Transport) peerLocked(node ident.NodeID) *peer {

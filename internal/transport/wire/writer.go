@@ -14,6 +14,7 @@ type boxWriter struct {
 	// does not read. The connection's reader notices a dead peer much sooner.
 	timeout  time.Duration
 	obsolete func(msg []byte) bool // see Pruner; nil if everything is sent
+	onTick   func() error          // may be nil
 	until    time.Time             // the deadline that is set
 	urgent   []byte
 	used     []byte
@@ -62,11 +63,18 @@ func (w *boxWriter) write(b []byte) error {
 	return nil
 }
 
-// run writes until stop has an error or a Write fails. With ping, it sends a ping at each
-// keep-alive interval.
-func (w *boxWriter) run(keepAlive time.Duration, ping bool, stop <-chan error) error {
-	ticker := time.NewTicker(keepAlive)
-	defer ticker.Stop()
+// run writes until stop has an error, or a Write or onTick fails. untilTick returns the time until the next tick.
+func (w *boxWriter) run(untilTick func() time.Duration, stop <-chan error) error {
+	ticks := time.NewTimer(untilTick())
+	defer ticks.Stop()
+	tick := func() error {
+		ticks.Reset(untilTick())
+		w.box.tick()
+		if w.onTick == nil {
+			return nil
+		}
+		return w.onTick()
+	}
 	for {
 		idle, err := w.flush()
 		if err != nil {
@@ -79,19 +87,22 @@ func (w *boxWriter) run(keepAlive time.Duration, ping bool, stop <-chan error) e
 				// send. Let them add their frames, so that one Write sends them all.
 				// If no other goroutine can run, this costs almost nothing.
 				runtime.Gosched()
-			case <-ticker.C:
-				w.box.tick(ping)
+			case <-ticks.C:
+				err = tick()
 			case err := <-stop:
 				return err
 			}
-			continue
+		} else {
+			select {
+			case <-ticks.C:
+				err = tick()
+			case err := <-stop:
+				return err
+			default:
+			}
 		}
-		select {
-		case <-ticker.C:
-			w.box.tick(ping)
-		case err := <-stop:
+		if err != nil {
 			return err
-		default:
 		}
 	}
 }
