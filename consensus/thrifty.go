@@ -59,3 +59,8 @@ func (c *Core) giveUpOnFastPeers() {
 		}
 	}
 }
+
+// SendCommit makes a leader send the commit index now, and not at the next tick, to each follower that has committed
+// entries and has not been told so. It does not repeat a lost message, so it can replace AskAll for a read that a
+// follower will answer only if the group is never quiet.
+func (c *Core) SendCommit() { c.mustSendCommits = c.role == Leader }

@@ -35,7 +35,7 @@ func (h *Calls) GrantFor(g ident.GroupID, query typedef.Query, done func(ReadGra
 }
 
 // GrantToFollower is Grant for a query that a follower answers. All followers get a heartbeat with the commit index, unless the leader
-// has a lease and has just sent them that index.
+// has a lease and has just sent them that index. In the catalog, only those get one that have not been told.
 func (h *Calls) GrantToFollower(g ident.GroupID, done func(ReadGrant, error)) {
 	h.grant(g, reads.ForPeer, done)
 }

@@ -16,6 +16,7 @@ type reader member
 
 func (r *reader) Grantor() *member               { return (*member)(r) }
 func (r *reader) Name() string                   { return r.spec.Name }
+func (r *reader) IsCatalog() bool                { return r.spec.Group.IsCatalog() }
 func (r *reader) Core() reads.Core               { return r.core }
 func (r *reader) Now() int64                     { return r.loop.now() }
 func (r *reader) ElectionTimeout() time.Duration { return r.applier.Config().ElectionTimeout }

@@ -22,6 +22,8 @@ type Member[M any] interface {
 	Core() Core
 	Now() int64 // monotonic
 	ElectionTimeout() time.Duration
+	// IsCatalog is true for the group that has a follower on every node, and never stops its heartbeats.
+	IsCatalog() bool
 	// Applied returns the last index that the apply worker has reported.
 	Applied() uint64
 	// Ledger, Busy and Stuck are those of applier.Applier.
@@ -41,6 +43,7 @@ type Core interface {
 	MinMatch() uint64
 	Read(id uint64) error
 	AskAll()
+	SendCommit()
 	LeaseUntil() int64
 	LeaseIndex() uint64
 	RenewLease()

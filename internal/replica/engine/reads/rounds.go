@@ -27,6 +27,9 @@ type Rounds[M, E any] struct {
 // asleep and be unloaded, and its load would delay the group when another member fails.
 const AskAllEvery = 100 * time.Millisecond
 
+// askWholeCatalogEvery replaces AskAllEvery for the catalog, which asks all followers only to find the fastest ones.
+const askWholeCatalogEvery = 5 * time.Second
+
 // A round has the queries that arrived in one iteration of the event loop. They share a read index.
 type round[M, E any] struct {
 	id      uint64
@@ -44,7 +47,9 @@ type round[M, E any] struct {
 // Add takes a read, and reports whether it has joined the queries that wait for StartArrived. Otherwise the read has
 // started a round of its own.
 func (rs *Rounds[M, E]) Add(m Member[M], kind Kind, done func(Grant[M], error)) (joined bool) {
-	if kind == ForPeer {
+	if kind == ForPeer && m.IsCatalog() {
+		m.Core().SendCommit()
+	} else if kind == ForPeer {
 		rs.allDue = 0
 	}
 	if kind.startsOwnRound() {
@@ -109,6 +114,9 @@ func (rs *Rounds[M, E]) startRound(m Member[M], waiters []func(Grant[M], error),
 	if now := m.Now(); now >= rs.allDue {
 		m.Core().AskAll()
 		rs.allDue = now + int64(AskAllEvery)
+		if m.IsCatalog() {
+			rs.allDue = now + int64(askWholeCatalogEvery)
+		}
 	}
 	if err := m.Core().Read(rs.last); err != nil {
 		answerAll(waiters, Grant[M]{}, m.Refusal(err))

@@ -14,6 +14,8 @@ type leader struct {
 	rounds                Rounds[leader, int]
 	ledger                applier.Ledger
 	last, commit, applied uint64
+	catalog               bool
+	askedAll, told        int
 	lease                 int64
 	asked                 []uint64 // rounds that wait for a majority
 }
@@ -35,7 +37,9 @@ func (l *leader) Term() uint64                   { return 1 }
 func (l *leader) Commit() uint64                 { return l.commit }
 func (l *leader) LastIndex() uint64              { return l.last }
 func (l *leader) MinMatch() uint64               { return l.commit }
-func (l *leader) AskAll()                        {}
+func (l *leader) IsCatalog() bool                { return l.catalog }
+func (l *leader) AskAll()                        { l.askedAll++ }
+func (l *leader) SendCommit()                    { l.told++ }
 func (l *leader) LeaseUntil() int64              { return l.lease }
 func (l *leader) LeaseIndex() uint64             { return l.commit }
 func (l *leader) RenewLease()                    {}
@@ -173,4 +177,19 @@ func TestAFailureEndsEachReadOnce(t *testing.T) {
 	l.confirm(5)
 	arrived.expect(t, answer{calls: 1, err: consensus.ErrNotLeader})
 	started.expect(t, answer{calls: 1, err: consensus.ErrNotLeader})
+}
+
+func TestReadsOfTheCatalogDoNotAskEveryNode(t *testing.T) {
+	l := newLeader()
+	l.catalog = true
+	for range 3 {
+		read := l.read(ForPeer)
+		l.rounds.StartArrived(l)
+		read.expect(t, waiting)
+		l.confirm(5)
+		read.expect(t, granted(5))
+	}
+	if l.askedAll != 1 || l.told != 3 {
+		t.Errorf("of 3 reads, %d have asked all followers and %d have sent the commit index", l.askedAll, l.told)
+	}
 }
