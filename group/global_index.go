@@ -173,13 +173,14 @@ func (x *GlobalIndexOf[K, R]) SameKeysSince(version int) *GlobalIndexOf[K, R] {
 
 // Shards sets over how many objects a new index is spread: 1 to 1,024, and 4 by default. More of them take more writes, but each page asks all of them. The
 // fleet doubles the number when they have 2 GiB each, and fleetctl index rebuild changes it while the index is in use.
+// Without this call, a fleet of 15 nodes or more gives a new index one shard for every three nodes.
 //
 // Call it where the index is defined. It panics for another number. It returns x.
 func (x *GlobalIndexOf[K, R]) Shards(n int) *GlobalIndexOf[K, R] {
 	if x.must(nil); n < 1 || n > globalindex.MaxShards {
 		x.must(fmt.Errorf("it has %d shards: give 1 to %d", n, globalindex.MaxShards))
 	}
-	x.spec.Shards = n
+	x.spec.Shards, x.spec.Exact = n, n == globalindex.DefaultShards
 	return x
 }
 

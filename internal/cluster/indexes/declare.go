@@ -116,7 +116,8 @@ func (p *poll) follow(x *globalindex.Index) *globalindex.Index {
 	spec := p.agreed()
 	switch {
 	case spec != nil && (x == nil || x.Dropped || x.Dropping && len(x.Layouts) == 0):
-		next := &globalindex.Index{Type: p.typeName, Shape: spec.Shape, KeyShape: spec.KeyShape, Shards: spec.Shards}
+		next := &globalindex.Index{Type: p.typeName, Shape: spec.Shape, KeyShape: spec.KeyShape}
+		next.Shards = spec.ShardsFor(len(p.nodes))
 		if x != nil {
 			next.Epoch, next.Enforced = x.Epoch, x.Enforced && spec.Unique && !x.Dropped
 		}

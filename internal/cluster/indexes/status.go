@@ -46,7 +46,7 @@ func describe(
 	case wanted < 0:
 		return v, false
 	default:
-		shape, v.Shards = p.specs[wanted].Shape, p.specs[wanted].Shards
+		shape, v.Shards = p.specs[wanted].Shape, p.specs[wanted].ShardsFor(len(p.nodes))
 	}
 	v.Table, v.Unique = shape.Table, shape.Unique
 	nodes := c.Nodes()

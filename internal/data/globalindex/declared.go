@@ -55,6 +55,17 @@ type Spec struct {
 	Same  []string `json:"same,omitempty"`
 	Keeps []string `json:"keeps,omitempty"`
 	Rows  RowForm  `json:"rows,omitzero"`
+
+	// Exact says that the program has asked for DefaultShards, so the number does not depend on the size of the fleet.
+	Exact bool `json:"exact,omitempty"`
+}
+
+// ShardsFor returns the number of shards of a new index. By default, each node of a large fleet gets about one replica.
+func (s *Spec) ShardsFor(nodes int) int {
+	if s.Shards != DefaultShards || s.Exact {
+		return s.Shards
+	}
+	return min(max(DefaultShards, nodes/3), MaxShards)
 }
 
 // A Declared is an index as this build has it. Its functions run code of the program.
