@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
@@ -188,6 +189,7 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, Indexes: n.indexes, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.bootstrap.Guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, OnDirect: n.courier.Direct, Rows: n.rowOptions(parts),
 		OnRenewHold: n.courier.RenewHold,
+		Unreached:   func() (failed, lost []ident.NodeID) { return n.peers.Unreached(n.wire.Peers()) },
 	})
 	if err != nil {
 		return err

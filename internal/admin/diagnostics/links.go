@@ -150,7 +150,7 @@ func (in *Inspector) faultyLinks(table leaderTable) faultyLinks {
 	own := in.Health.Links()
 	return findFaultyLinks(table.links, func(id ident.NodeID) bool {
 		l, known := own.To(id)
-		return known && !l.Silent
+		return known && !l.Silent || !known && id != in.ID && in.Peers.Hears(id)
 	})
 }
 

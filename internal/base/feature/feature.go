@@ -137,4 +137,6 @@ const (
 	Departures  Feature = 7 // a restart ends the departure of a node that an operator has drained
 	// Transactions track unique keys across their objects, probes pass locks, and a hold stops the time.
 	TrackedKeys Feature = 7
+	// In a large fleet, two nodes without a vote in the catalog exchange heartbeats only if they share another group.
+	FewLinks Feature = 7
 )

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -174,9 +175,19 @@ func (b *Bootstrap) FollowNewest(ctx context.Context) {
 }
 
 // compareCatalogs asks another node which catalog it follows. Connections that were open when the catalog was recovered had no
-// handshake since.
+// handshake since. While this node knows a leader, it asks only nodes that get its heartbeats, to open no more links.
 func (b *Bootstrap) compareCatalogs(ctx context.Context) {
-	if others := b.Peers.Active(); len(others) > 0 {
+	others := b.Peers.Active()
+	if info, _ := b.Directory.Info(b.Catalog.Group()); info.Leader != 0 && b.Peers.Hears(info.Leader) {
+		linked := slices.DeleteFunc(slices.Clone(others), func(id ident.NodeID) bool {
+			_, known := b.Peers.Links.View().To(id)
+			return !known
+		})
+		if len(linked) > 0 {
+			others = linked
+		}
+	}
+	if len(others) > 0 {
 		if _, err := b.askGivenUp(ctx, others[b.Rand(len(others))], b.ID); err != nil {
 			b.Log.Debug("a node does not say which catalog it follows", "error", err)
 		}

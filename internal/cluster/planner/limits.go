@@ -54,7 +54,15 @@ func (l *Limits) MovesFor(nodes int) int {
 	if l.Moves > 0 {
 		return l.Moves
 	}
-	return min(64, max(4, nodes/2))
+	return max(4, nodes/2)
+}
+
+// TransfersFor returns how many nodes may transfer leaderships at a time, if so many have some to transfer.
+func (l *Limits) TransfersFor(nodes int) int {
+	if l.FixedTransfers {
+		return l.Transfers
+	}
+	return max(l.Transfers, nodes/4)
 }
 
 // Policy returns the placement policy that results from the given limits and the catalog's settings.

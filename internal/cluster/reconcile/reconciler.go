@@ -83,7 +83,10 @@ type Reconciler struct {
 
 // New returns a reconciler that does nothing yet.
 func New(c Config) *Reconciler {
-	return &Reconciler{Config: c, queue: newQueue(), batches: batchQueue{busy: make(map[ident.GroupID]bool)}}
+	return &Reconciler{
+		Config: c, queue: newQueue(), batches: batchQueue{busy: make(map[ident.GroupID]bool)},
+		transfers: pendingTransfers{announce: c.Health.AnnounceTransfers},
+	}
 }
 
 // Start begins all work. It ends with the scope Config.Exec.

@@ -15,11 +15,11 @@ import (
 
 // Transfers to preferred leaders are never urgent, but callers notice each of them, and most groups of a fleet may need
 // one after a zone has come back. So the leaders of groups do not start them. They only list the groups, and the node
-// that leads the catalog makes the nodes transfer them, Limits.Transfers nodes at a time. Each transfers one group at a time, or as many as the planner
-// allows if no operator has set the limit.
+// that leads the catalog makes the nodes transfer them, Limits.TransfersFor nodes at a time.
+// Each transfers one group at a time, or as many as the planner allows if no operator has set the limit.
 
 const (
-	// transfersEvery is how often the nodes are asked when there was nothing to transfer.
+	// transfersEvery is how often the nodes are asked whose heartbeats announce pending transfers.
 	transfersEvery = time.Second
 	// transferTurn limits how long one node transfers before the next node gets its turn.
 	transferTurn = 5 * time.Second
@@ -30,6 +30,8 @@ type pendingTransfers struct {
 	mu     sync.Mutex
 	groups []ident.GroupID
 	listed map[ident.GroupID]bool
+	// announce is told whether there are any groups.
+	announce func(pending bool)
 }
 
 func (p *pendingTransfers) add(g ident.GroupID) {
@@ -40,6 +42,7 @@ func (p *pendingTransfers) add(g ident.GroupID) {
 	}
 	if !p.listed[g] {
 		p.groups, p.listed[g] = append(p.groups, g), true
+		p.announce(true)
 	}
 }
 
@@ -48,6 +51,7 @@ func (p *pendingTransfers) take() (ident.GroupID, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.groups) == 0 {
+		p.announce(false)
 		return 0, false
 	}
 	g := p.groups[0]
@@ -61,7 +65,11 @@ func (p *pendingTransfers) take() (ident.GroupID, bool) {
 func (r *Reconciler) transferToPreferred(ctx context.Context) {
 	for wait := transfersEvery; r.Exec.Sleep(ctx, wait); {
 		wait = min(2*wait, transfersEvery)
-		if r.transferRound(append(r.Peers.Active(), r.ID), func(node ident.NodeID) bool { return r.transferAt(ctx, node) }) {
+		if !mayTransfer(r.Report()) {
+			continue
+		}
+		nodes := slices.DeleteFunc(r.Peers.Active(), func(id ident.NodeID) bool { return !r.Health.MayHaveTransfers(id) })
+		if r.transferRound(append(nodes, r.ID), func(node ident.NodeID) bool { return r.transferAt(ctx, node) }) {
 			wait = transfersEvery / 32 // more may follow
 		}
 	}
@@ -75,7 +83,7 @@ func (r *Reconciler) transferRound(nodes []ident.NodeID, transfer func(ident.Nod
 		return false
 	}
 	var pending atomic.Bool
-	_ = r.Exec.Each(len(nodes), report.Limits.Transfers, func(i int) error {
+	_ = r.Exec.Each(len(nodes), report.Limits.TransfersFor(len(nodes)), func(i int) error {
 		for end := r.Exec.Now().Add(transferTurn); r.Exec.Now().Before(end) && mayTransfer(r.Report()) && transfer(nodes[i]); {
 			r.transferred.Add(1)
 			if report := r.Report(); report != nil && report.InBulk {

@@ -79,13 +79,14 @@ func TestTransfersStop(t *testing.T) {
 // Pending groups are transferred in the order in which they came, so that one that fails again and again does not keep the
 // others waiting.
 func TestPendingTransfersAreInOrder(t *testing.T) {
-	var p pendingTransfers
+	announced := false
+	p := pendingTransfers{announce: func(pending bool) { announced = pending }}
 	for _, g := range []ident.GroupID{9, 4, 9, 6} {
 		p.add(g)
 	}
 	for _, want := range []ident.GroupID{9, 4, 6, 0} {
-		if got, ok := p.take(); got != want || ok != (want != 0) {
-			t.Fatalf("got %d, %v, want %d", got, ok, want)
+		if got, ok := p.take(); got != want || ok != (want != 0) || announced != ok {
+			t.Fatalf("got %d, %v, want %d; announced: %v", got, ok, want, announced)
 		}
 	}
 }

@@ -78,6 +78,8 @@ type HostConfig struct {
 	OnDiskFailure func(error)
 	// Links gets what the heartbeats show of the network. Default: a table of its own.
 	Links *links.Table
+	// Unreached returns the nodes that calls have failed to reach, and those that gossip has lost. It must not block.
+	Unreached func() (failed, lost []ident.NodeID)
 	// OnSynced is called when another node reports how far its log is synced, see wal.Log.Synced. It must not block.
 	OnSynced func(node ident.NodeID, boot, synced uint64)
 	// BeforeSubmit is called before each batch goes to the log. Its error counts as one of wal.Log.Submit. It must not block.

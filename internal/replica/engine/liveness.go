@@ -8,7 +8,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 )
 
 // When a node is silent or has restarted, the sleeping groups that it led have no leader. When a node is silent, neither has a sleeping group
@@ -45,6 +44,9 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	now := h.exec.Monotonic()
 	if p := h.peers.Of(from); p.Stopping && p.Boot != boot {
 		h.noteRestart()
+	}
+	if beat.Asks && h.fewLinks.Load() {
+		h.peers.Answer(from, now)
 	}
 	known, returned, restarted := h.peers.Receive(from, boot, &beat, whole, now)
 	h.links.Receive(from, boot, liveness.AboutLinks(payload), now)
@@ -98,13 +100,16 @@ func (h *Host) SendHeartbeats() {
 			l.call(func() { l.down = round.Down })
 		}
 	}
-	h.Clock.agreed.Follow(now, wall, round.Clocks, len(round.All))
+	clockFor := h.followClocks(now, wall, &round)
 	h.Health.stalled.Store(h.Health.DiskHangs())
 	cause, own := h.Health.judgeSpeed(now, round.Vitals)
+	h.Health.watchDoubtful(now, own)
 	if h.Health.mayBeHeard() {
 		heartbeat := h.heartbeat(wall, cause, own)
 		for _, n := range round.All {
 			heartbeat.Unheard = slices.Contains(round.Down, n)
+			heartbeat.Asks = !slices.Contains(round.Answered, n)
+			heartbeat.Clock = clockFor(n)
 			h.config.Transport.SendHeartbeat(n, h.Health.links.AppendReport(heartbeat.Encode(), n, now))
 		}
 	}
@@ -137,6 +142,7 @@ func (h *Host) heartbeat(wall int64, cause liveness.SlowCause, own liveness.Vita
 		Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(),
 		RefusesLoads: h.Health.RefusesLoads(h.node),
 		Rules:        h.config.Rules, Cut: h.Clock.Cut(), Cause: cause, Vitals: own, Stopping: h.Health.stopping.Load(),
+		NoTransfers: !h.Health.transfers.Load(),
 	}
 }
 
@@ -225,22 +231,4 @@ func (h *Clock) isAwaited(g ident.GroupID) bool {
 // stamp returns the time for the batches that the leader proposes now.
 func (m *member) stamp() int64 {
 	return m.stamper.Stamp(&m.host.Clock.agreed, m.core, m.applier.Time(), m.loop.now(), m.host.exec.Now)
-}
-
-// peerNodes are the other nodes of a member's configuration, as Health.peers has counted them.
-type peerNodes struct {
-	nodes  []ident.NodeID
-	of     *consensus.Configuration
-	inline [2]ident.NodeID // where nodes begin
-}
-
-// count updates the host's list of nodes that get heartbeats.
-func (p *peerNodes) count(m *member) {
-	if p.of = nil; m.running() {
-		p.of = m.core.Configuration()
-	}
-	if now := routes.Others(p.of, m.host.node); !slices.Equal(now, p.nodes) {
-		m.host.Health.peers.Count(now, p.nodes, m.host.exec.Monotonic)
-		p.nodes = now
-	}
 }

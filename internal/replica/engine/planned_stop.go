@@ -25,6 +25,9 @@ func (h *Host) tellOfStop(stopped bool) {
 	}
 	beat := h.heartbeat(h.exec.Now().UnixNano(), h.Health.Slowness().Cause, liveness.Vitals{})
 	beat.Stopped = stopped
+	if h.catalog().largeCatalog() != nil {
+		beat.Clock = 0 // some peers expect the agreed time
+	}
 	for _, n := range h.Health.peers.Nodes() {
 		h.config.Transport.SendHeartbeat(n, h.Health.links.AppendReport(beat.Encode(), n, h.exec.Monotonic()))
 	}

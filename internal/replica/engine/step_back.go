@@ -121,3 +121,12 @@ func (h *Health) Slow(node ident.NodeID) bool {
 	}
 	return h.peers.Of(node).Slow
 }
+
+// AnnounceTransfers sets whether heartbeats say that groups here wait for transfers to their preferred leaders.
+func (h *Health) AnnounceTransfers(pending bool) { h.transfers.Store(pending) }
+
+// MayHaveTransfers is false if the heartbeats of another node arrive, and announce no transfers.
+func (h *Health) MayHaveTransfers(node ident.NodeID) bool {
+	p := h.peers.Of(node)
+	return p.Down || !p.NoTransfers
+}

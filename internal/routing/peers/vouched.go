@@ -6,6 +6,7 @@ import (
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
+	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
 // withVouched is gossip in which a node stays alive if its heartbeats show that it runs. That matters behind a broken link, where gossip would declare
@@ -46,4 +47,24 @@ func (p *Peers) WithoutGossip() (out []ident.NodeID) {
 		}
 	}
 	return out
+}
+
+// Unreached returns the nodes whose connections for calls have failed, and those that gossip has lost although they
+// have not left. Each of them is either down or behind a broken link.
+func (p *Peers) Unreached(connections []wire.PeerStatus) (failed, lost []ident.NodeID) {
+	for _, c := range connections {
+		if c.Calls.Err != nil {
+			failed = append(failed, c.Node)
+		}
+	}
+	select {
+	case <-p.started:
+		for _, m := range p.unvouched.Members() {
+			if !m.Alive && !m.Left {
+				lost = append(lost, m.Node)
+			}
+		}
+	default:
+	}
+	return failed, lost
 }

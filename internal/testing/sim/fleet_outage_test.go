@@ -45,26 +45,33 @@ type outageRun struct {
 	slowest                 map[string]time.Duration
 }
 
-func withRegions(t *testing.T, script func(*outageRun)) {
+func withRegions(t *testing.T, script func(*outageRun)) { withNodesInRegions(t, 6, script) }
+
+func withNodesInRegions(t *testing.T, nodes int, script func(*outageRun)) {
 	t.Parallel()
 	for seed := range max(tuning.Runs[uint64](1, 6), *fleetSeeds) {
 		seed += firstSeed(t)
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			p := modelPlan(seed)
-			p.Faults, p.tcp, p.Size.Nodes, p.zones = 0, true, 6, 3
-			p.latency, p.sync = 200*time.Microsecond, time.Millisecond
-			p.config = group.Config{SleepAfter: 3 * time.Second, UnloadAfter: []time.Duration{time.Millisecond, time.Hour}[seed%2]}
-			r := &outageRun{modeled: &modeled{fleetRun: newWorld(p).newFleet()}, t: t, slowest: make(map[string]time.Duration), firstNodes: make(map[string][]ident.NodeID),
-				busy: make(map[*machine][]string), sleepers: make(map[*machine][]string), broken: make(map[[2]ident.NodeID]bool)}
-			defer r.destroy()
-			r.program = func(*node) []group.Type { return []group.Type{probing.Type} }
-			r.startNodes()
-			r.spreadZones(60*time.Millisecond, 80*time.Millisecond)
-			script(r)
-			if r.failure != nil {
-				t.Fatal(r.failure)
-			}
-		})
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { runInRegions(t, seed, nodes, script) })
+	}
+}
+
+func runInRegions(t *testing.T, seed uint64, nodes int, script func(*outageRun)) {
+	p := modelPlan(seed)
+	p.Faults, p.tcp, p.Size.Nodes, p.zones = 0, true, nodes, 3
+	p.latency, p.sync = 200*time.Microsecond, time.Millisecond
+	p.config = group.Config{SleepAfter: 3 * time.Second, UnloadAfter: []time.Duration{time.Millisecond, time.Hour}[seed%2]}
+	r := &outageRun{
+		modeled: &modeled{fleetRun: newWorld(p).newFleet()}, t: t,
+		slowest: make(map[string]time.Duration), firstNodes: make(map[string][]ident.NodeID),
+		busy: make(map[*machine][]string), sleepers: make(map[*machine][]string), broken: make(map[[2]ident.NodeID]bool),
+	}
+	defer r.destroy()
+	r.program = func(*node) []group.Type { return []group.Type{probing.Type} }
+	r.startNodes()
+	r.spreadZones(60*time.Millisecond, 80*time.Millisecond)
+	script(r)
+	if r.failure != nil {
+		t.Fatal(r.failure)
 	}
 }
 

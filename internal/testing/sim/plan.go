@@ -184,6 +184,9 @@ func NewPlan(level Level, seed uint64, allowed Faults, broken Broken) Plan {
 // disks can be spared, so such a run has less of that.
 func mostlyDamage(seed uint64) bool { return seed%8 == 4 }
 
+// From firstLargeSeed on, fleets have 11 to 15 nodes, so that not all of them exchange heartbeats.
+const firstLargeSeed = 1_000_000_000_000
+
 func (p *Plan) drawFleet(r *rand.Rand) {
 	p.Size = Size{Nodes: 3 + r.IntN(5), Groups: pick(r, 2, 4, 8, 12), Clients: 2 + r.IntN(6)}
 	p.zones = 1 + r.IntN(min(3, p.Size.Nodes))
@@ -207,6 +210,9 @@ func (p *Plan) drawFleet(r *rand.Rand) {
 	if p.recovers {
 		p.Size.Nodes, p.zones, p.rooms, p.Duration = 4+int(p.Seed%3), 1, false, 90*time.Second
 		p.founders = min(p.founders, p.Size.Nodes)
+	}
+	if p.Seed >= firstLargeSeed {
+		p.Size.Nodes += 8
 	}
 	c := &p.config
 	c.HeartbeatInterval = pick(r, 100*time.Millisecond, 200*time.Millisecond)

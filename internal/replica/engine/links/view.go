@@ -2,6 +2,7 @@ package links
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -32,6 +33,7 @@ type View struct {
 	links    []Link // by node
 	outlier  bool
 	troubled map[ident.NodeID]bool
+	missed   map[ident.NodeID]int            // how many nodes do not hear each node
 	avoided  map[ident.NodeID][]ident.NodeID // for each end of an avoided link, the other ends in ascending order
 }
 
@@ -40,6 +42,10 @@ func (v *View) note(from ident.NodeID, troubles []trouble) {
 	for _, t := range troubles {
 		if v.troubled == nil {
 			v.troubled, v.avoided = make(map[ident.NodeID]bool), make(map[ident.NodeID][]ident.NodeID)
+			v.missed = make(map[ident.NodeID]int)
+		}
+		if t.is&silent != 0 {
+			v.missed[t.node]++
 		}
 		if v.troubled[t.node] = true; t.is&avoided != 0 {
 			v.avoided[from] = append(v.avoided[from], t.node)
@@ -81,7 +87,7 @@ func (v *View) Vouches(node ident.NodeID) bool {
 		return false
 	}
 	l, known := v.To(node)
-	return known && (l.Relay != 0 || !l.Silent)
+	return known && (l.Relay != 0 || !l.Silent && l.Boot != 0) // a new peer is not silent at first, even if it is dead
 }
 
 // Hears reports whether this node and a process exchange heartbeats.
@@ -105,4 +111,28 @@ func (v *View) Avoids(a, b ident.NodeID) bool { return contains(v.avoided[a], b)
 // ReachesAll reports whether a node has no avoided link to any of some other nodes.
 func (v *View) ReachesAll(node ident.NodeID, others []ident.NodeID) bool {
 	return !slices.ContainsFunc(others, func(other ident.NodeID) bool { return v.Avoids(node, other) })
+}
+
+// Relayed returns the peers that are called through a relay.
+func (v *View) Relayed() (nodes []ident.NodeID) {
+	for _, l := range v.links {
+		if l.Relay != 0 {
+			nodes = append(nodes, l.Node)
+		}
+	}
+	return nodes
+}
+
+// missedByMany is how many nodes must miss another one until it is suspected. One or two may be cut off themselves.
+const missedByMany = 3
+
+// Suspected returns both ends of all avoided links, and the nodes that several others do not hear, in no order.
+func (v *View) Suspected() []ident.NodeID {
+	nodes := slices.Collect(maps.Keys(v.avoided))
+	for node, count := range v.missed {
+		if count >= missedByMany {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }

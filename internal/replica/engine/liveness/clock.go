@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 // Clock is the time of the groups on this node. It follows the median of the clocks of this node and of the nodes
@@ -85,6 +86,24 @@ func (c *Clock) Follow(now, wall int64, others []int64, known int) {
 		}
 	}
 	c.confirmed = agreeing > 1 && 2*agreeing > known+1
+}
+
+// FollowVoters is Follow for a node that hears only a part of a fleet, in which wrong clocks could be the majority.
+// The catalog's voters hear all nodes, and send it their agreed time in place of their own clocks. Each of them counts
+// twice, so that one is enough to outvote this node. The other peers count only if the time is not known otherwise.
+func (c *Clock) FollowVoters(now, wall int64, r *Round, voters []ident.NodeID, otherNodes int) {
+	var times []int64
+	for i, node := range r.clockOf {
+		if slices.Contains(voters, node) {
+			times = append(times, r.Clocks[i], r.Clocks[i])
+		}
+	}
+	isUp := func(voter ident.NodeID) bool { return !slices.Contains(r.Down, voter) }
+	if len(times) > 0 || c.Certain() || slices.ContainsFunc(voters, isUp) {
+		c.Follow(now, wall, times, 2*len(voters))
+	} else {
+		c.Follow(now, wall, r.Clocks, otherNodes)
+	}
 }
 
 func agree(a, b int64) bool { return time.Duration(a-b).Abs() <= ClockTolerance }

@@ -7,9 +7,9 @@ import "encoding/binary"
 //	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals [flags(1) [links]]]]
 //
 // Release 2 sends no cut, and release 3 no vitals. Package links has the last part, which releases up to 5 leave out.
-// Releases up to 6 ignore Stopping and Stopped.
+// Releases up to 6 ignore Stopping, Stopped, Asks and NoTransfers.
 type Heartbeat struct {
-	Clock        int64  // ns since 1970
+	Clock        int64  // ns since 1970, or 0 if it is unknown; see also Clock.FollowVoters
 	Synced       uint64 // how far the node's log is synced
 	Full         bool   // its disk is full
 	Short        bool   // of memory
@@ -18,6 +18,8 @@ type Heartbeat struct {
 	Unheard      bool   // the sender does not hear the receiver
 	Stopping     bool   // it is about to stop, and wants no leaderships
 	Stopped      bool   // its members have stopped for good; this is its last heartbeat
+	Asks         bool   // it wants heartbeats from the receiver, even if they share no group
+	NoTransfers  bool   // none of its groups waits for a transfer to its preferred leader
 	Rules        uint8  // the newest rules that its program knows
 	Cut          uint64 // the newest backup that it has heard of
 	Cause        SlowCause
@@ -37,7 +39,7 @@ func (h Heartbeat) Encode() []byte {
 	b = append(binary.LittleEndian.AppendUint64(b, h.Synced), bit(h.Full), h.Rules)
 	b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals)
 	return append(b, bit(h.Short)|bit(h.Tight)<<1|bit(h.RefusesLoads)<<2|bit(h.Unheard)<<3|
-		bit(h.Stopping)<<4|bit(h.Stopped)<<5)
+		bit(h.Stopping)<<4|bit(h.Stopped)<<5|bit(h.Asks)<<6|bit(h.NoTransfers)<<7)
 }
 
 // AboutLinks returns what was appended to an encoded heartbeat.
@@ -56,6 +58,7 @@ func ReadHeartbeat(b []byte) (h Heartbeat, whole bool) {
 	if len(b) > flagsAt {
 		h.Short, h.Tight, h.RefusesLoads = b[flagsAt]&1 != 0, b[flagsAt]&2 != 0, b[flagsAt]&4 != 0
 		h.Unheard, h.Stopping, h.Stopped = b[flagsAt]&8 != 0, b[flagsAt]&16 != 0, b[flagsAt]&32 != 0
+		h.Asks, h.NoTransfers = b[flagsAt]&64 != 0, b[flagsAt]&128 != 0
 	}
 	return h, true
 }

@@ -24,7 +24,7 @@ const (
 	deafAfter = 2 * NodeTimeout
 )
 
-// Peers knows the other nodes that share groups with this one.
+// Peers knows the other nodes that share groups with this one, and guests: see Watch and Answer.
 type Peers struct {
 	here       ident.NodeID
 	heardFull  atomic.Int64 // time of the last heartbeat from a full disk
@@ -36,7 +36,7 @@ type Peers struct {
 	down    []ident.NodeID // at that time
 }
 
-// Peer is what is known of a node. It is zero for a node that shares no group with this one.
+// Peer is what is known of a node. It is zero for a node that is no peer.
 type Peer struct {
 	Heard        int64  // time of its last message
 	Boot         uint64 // identifies its process
@@ -52,7 +52,9 @@ type Peer struct {
 	Deaf         bool // its heartbeats arrive, and say that it does not hear this node
 	Stopping     bool // its process has announced a planned stop
 	Stopped      bool // that stop has happened, so the node is down until another process is heard
+	NoTransfers  bool // see Heartbeat
 
+	guest       guest
 	justStopped bool  // since the last Check
 	unheard     bool  // its last heartbeat said so
 	unheardAt   int64 // since when its heartbeats have said so
@@ -62,7 +64,7 @@ type Peer struct {
 }
 
 // Up reports whether the node is known and alive.
-func (p Peer) Up() bool { return p.members > 0 && !p.Down }
+func (p Peer) Up() bool { return (p.members > 0 || p.guest.present) && !p.Down }
 
 // Init names this node. It must precede Count.
 func (l *Peers) Init(here ident.NodeID) { l.here, l.peers = here, make(map[ident.NodeID]*Peer) }
@@ -127,7 +129,7 @@ func (l *Peers) Count(nodes, before []ident.NodeID, now func() int64) {
 	}
 	for _, n := range before {
 		if p := l.peers[n]; p != nil {
-			if p.members--; p.members == 0 {
+			if p.members--; p.members == 0 && !p.guest.present {
 				delete(l.peers, n)
 			}
 		}
@@ -170,10 +172,13 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 	p.Heard, p.Down, p.Boot = max(p.Heard, now), false, boot
 	if whole {
 		p.Clock, p.clockAt = beat.Clock-now, now
+		if beat.Clock == 0 {
+			p.Clock = 0
+		}
 		if p.Full = beat.Full; p.Full {
 			l.heardFull.Store(now)
 		}
-		p.RefusesLoads = beat.RefusesLoads
+		p.RefusesLoads, p.NoTransfers = beat.RefusesLoads, beat.NoTransfers
 		p.Stopping = p.Stopping || beat.Stopping
 		p.noteUnheard(beat.Unheard, returned || restarted, now)
 		if p.Short, p.Tight = beat.Short, beat.Tight; p.Short || p.Tight {
@@ -208,9 +213,11 @@ func (p *Peer) noteUnheard(unheard, first bool, now int64) {
 // A Round is what Check has found.
 type Round struct {
 	All, Down   []ident.NodeID // ascending
+	Answered    []ident.NodeID // those of All that are peers only because they have asked for it
 	DownChanged bool
 	Silent      map[ident.NodeID]bool // those that are down since this round
 	Clocks      []int64               // for Clock.Follow
+	clockOf     []ident.NodeID        // the node of each of them
 	Vitals      []Vitals              // for Speed.Judge
 }
 
@@ -223,6 +230,15 @@ func (l *Peers) Check(now int64, c *Clock) Round {
 	paused := max(0, now-l.checked-2*int64(HeartbeatInterval))
 	l.checked = now
 	for n, p := range l.peers {
+		p.guest.expire(now)
+		switch {
+		case p.members > 0 || now < p.guest.watchedUntil:
+		case p.guest.present:
+			r.Answered = append(r.Answered, n)
+		default:
+			delete(l.peers, n)
+			continue
+		}
 		r.All = append(r.All, n)
 		p.Heard = min(now, p.Heard+paused)
 		if !p.Down && now-p.Heard > int64(NodeTimeout) {
@@ -232,7 +248,7 @@ func (l *Peers) Check(now int64, c *Clock) Round {
 		if p.justStopped {
 			r.Silent[n], p.justStopped = true, false
 		}
-		if !p.Down && p.HasVitals && !p.Stopping {
+		if !p.Down && p.HasVitals && !p.Stopping && p.members > 0 {
 			r.Vitals = append(r.Vitals, p.vitals)
 		}
 		switch {
@@ -245,6 +261,9 @@ func (l *Peers) Check(now int64, c *Clock) Round {
 			// The node is back, or this one was paused. Its clock may have been corrected since, and what it showed must not make
 			// a majority with one that is wrong now. Until its next heartbeat, it counts for the time as it is.
 			r.Clocks = append(r.Clocks, c.Ahead())
+		}
+		if len(r.Clocks) > len(r.clockOf) {
+			r.clockOf = append(r.clockOf, n)
 		}
 	}
 	slices.Sort(r.All)

@@ -16,6 +16,9 @@ type Vitals struct {
 	cpu     time.Duration
 }
 
+// Starved reports whether the process has had to wait long for a CPU most of the time.
+func (v Vitals) Starved() bool { return v.pause >= slowPause }
+
 // vitalsBytes is the size of a node's verdict on itself and its vitals in a heartbeat. Times are in µs, and written is in KiB:
 //
 //	cause(1) sync(4) pause(4) written(4) cpu(4)
