@@ -136,7 +136,7 @@ func (n *Node) openAdmin() error {
 	server, err := httpapi.NewServer(served, httpapi.Options{
 		Addr: n.cfg.Admin, Token: n.cfg.AdminToken, AllowedHosts: n.cfg.AdminHosts, TLS: n.certificates.ForAdmin(), Logger: n.log, MaxWatches: n.cfg.AdminMaxWatches, Refusals: &n.refusals,
 		Registerer: n.cfg.Registerer, Collectors: n.metrics.Collectors(), GroupMetrics: n.cfg.GroupMetrics, Profiles: n.cfg.AdminProfiles,
-		OnUndelivered: n.outcomes.Retract,
+		OnUndelivered: n.outcomes.Retract, ReliesOnVoters: n.inspector.ReliesOnVoters,
 	})
 	if err != nil {
 		return err

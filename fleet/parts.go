@@ -141,7 +141,7 @@ func (n *Node) tie() {
 		NodeProblems: func() []view.Problem {
 			return slices.Concat(n.certificates.Problems(), n.reloadProblems(), n.settingProblems(), n.backupProblems(), n.inspector.RestoreProblems())
 		}, Planning: scheduler.NewLock(), Refusals: &n.refusals, Conflicts: &n.metrics.Conflicts, Outcomes: &n.outcomes.Tally, EraseProgress: n.eraser.Progress,
-		TokensDigest: n.tokensDigest, Credentials: n.certificates.Public, Started: n.exec.Monotonic(),
+		TokensDigest: n.tokensDigest, Credentials: n.certificates.Public, Started: n.exec.Monotonic(), Types: n.types,
 	}
 }
 

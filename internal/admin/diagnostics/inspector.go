@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
@@ -67,6 +68,8 @@ type Inspector struct {
 	Bootstrap  *bootstrap.Bootstrap
 	Events     *events.Log
 	Elections  *events.Log // apart, since a lost node causes many of them
+	// Types are those of this node's program, by name.
+	Types map[string]group.Type
 	// NodeProblems are further problems that only this node knows of.
 	NodeProblems func() []view.Problem
 	// TokensDigest is httpapi.Server.TokensDigest.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -96,4 +97,11 @@ func (in *Inspector) catalogVoters(ctx context.Context) (voters, needed []ident.
 		return voters, replicastatus.NodesOf(st.Core.FormerVoters)
 	}
 	return voters, voters
+}
+
+// ReliesOnVoters reports whether this node has no vote in the catalog, and hears its leader.
+func (in *Inspector) ReliesOnVoters() bool {
+	info, _ := in.Directory.Info(in.Catalog.Group())
+	return in.Catalog.Current() != nil && info.Failed == nil && in.catalogLeader() != 0 &&
+		info.Config != nil && info.Config.IsLearner(consensus.MemberID(info.Member))
 }

@@ -25,6 +25,7 @@ type metrics struct {
 	seconds    *prometheus.HistogramVec
 	former     *prometheus.HistogramVec // the same as seconds
 	show       http.Handler
+	showShare  func() http.Handler // for fleet=voters
 	status     *statusSource
 }
 
@@ -44,9 +45,7 @@ func newMetrics(node Node, o Options) (*metrics, error) {
 	}
 	gatherer := o.Gatherer
 	if m.registerer == nil {
-		own := prometheus.NewRegistry()
-		own.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-		m.registerer = own
+		m.registerer = newRegistry()
 	}
 	if gatherer == nil {
 		var ok bool
@@ -54,16 +53,31 @@ func newMetrics(node Node, o Options) (*metrics, error) {
 			gatherer = prometheus.DefaultGatherer
 		}
 	}
-	all := []prometheus.Collector{m.requests, m.seconds, m.former, &fleetCollector{node: node, status: m.status, byGroup: o.GroupMetrics}}
-	for _, c := range append(all, o.Collectors...) {
+	ofNode := append([]prometheus.Collector{m.requests, m.seconds, m.former}, o.Collectors...)
+	for _, c := range append(ofNode, &fleetCollector{node: node, status: m.status, byGroup: o.GroupMetrics}) {
 		if err := m.registerer.Register(c); err != nil {
 			m.unregister()
 			return nil, fmt.Errorf("admin: register metrics: %w (two nodes in one process? give each a Registerer of prometheus.WrapRegistererWith)", err)
 		}
 		m.registered = append(m.registered, c)
 	}
-	m.show = promhttp.HandlerFor(gatherer, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 8})
+	options := promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 8}
+	m.show = promhttp.HandlerFor(gatherer, options)
+	// A collector cannot see the request, so this kind of scrape needs its own registry.
+	m.showShare = sync.OnceValue(func() http.Handler {
+		share := newRegistry()
+		share.MustRegister(ofNode...)
+		share.MustRegister(&fleetCollector{node: node, status: m.status, byGroup: o.GroupMetrics, skips: o.ReliesOnVoters})
+		return promhttp.HandlerFor(share, options)
+	})
 	return m, nil
+}
+
+// newRegistry returns a registry with the metrics of the Go runtime and the process.
+func newRegistry() *prometheus.Registry {
+	r := prometheus.NewRegistry()
+	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return r
 }
 
 // unregister allows another server in the same process.
@@ -86,7 +100,14 @@ func (m *metrics) observe(pattern, method string, status int, took time.Duration
 }
 
 func (s *Server) showMetrics(w http.ResponseWriter, r *http.Request) error {
-	s.metrics.show.ServeHTTP(w, r)
+	switch from := r.URL.Query().Get("fleet"); from {
+	case "":
+		s.metrics.show.ServeHTTP(w, r)
+	case "voters":
+		s.metrics.showShare().ServeHTTP(w, r)
+	default:
+		return newError(KindInvalid, "give fleet=voters, or leave it out", fmt.Sprintf("fleet is %q", from))
+	}
 	return nil
 }
 
@@ -95,7 +116,8 @@ type fleetCollector struct {
 	node    Node
 	status  *statusSource
 	byGroup bool
-	mu      sync.Mutex // one collection at a time
+	skips   func() bool // whether other nodes report the fleet; may be nil
+	mu      sync.Mutex  // one collection at a time
 }
 
 // The metrics of the fleet, and those that Options.GroupMetrics adds for each group.
@@ -151,6 +173,10 @@ func (c *fleetCollector) Collect(to chan<- prometheus.Metric) {
 		}
 	}
 	gauge(readyDesc, truth(c.node.Ready() == nil))
+	if c.skips != nil && c.skips() {
+		gauge(upDesc, 1)
+		return
+	}
 	status, err := c.status.get()
 	joined := err == nil && status.Joining == nil // otherwise it does not know the groups
 	gauge(upDesc, truth(joined))

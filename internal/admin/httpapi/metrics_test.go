@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -103,5 +104,24 @@ func TestProfilesOnRequest(t *testing.T) {
 	}
 	if code, _, _ := ask(t, s, "GET", "/debug/pprof/nonsense", ""); code != 404 {
 		t.Errorf("%d", code)
+	}
+}
+
+func TestOnlyVotersNeedToReportTheFleet(t *testing.T) {
+	var learner atomic.Bool
+	n, s, _ := start(t, httpapi.Options{ReliesOnVoters: learner.Load})
+	_, text, _ := ask(t, s, "GET", "/metrics?fleet=voters", "", "Accept", "text/plain")
+	contains(t, text, `raftfleet_up 1`, `raftfleet_groups 2`)
+	learner.Store(true)
+	contains(t, metrics(t, s), `raftfleet_groups 2`)
+
+	n.Do(func(n *admintest.Node) { n.Fail["Status"] = errors.New("nobody should ask") })
+	_, text, _ = ask(t, s, "GET", "/metrics?fleet=voters", "", "Accept", "text/plain")
+	contains(t, text, `raftfleet_up 1`, `raftfleet_ready 1`)
+	if strings.Contains(text, "raftfleet_node_members") || !strings.Contains(text, "raftfleet_admin_requests_total") {
+		t.Errorf("a node without a vote reports:\n%s", text)
+	}
+	if code, body, _ := ask(t, s, "GET", "/metrics?fleet=voter", ""); code != 400 {
+		t.Errorf("a misspelled value gets %d %s", code, body)
 	}
 }

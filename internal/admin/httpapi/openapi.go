@@ -120,7 +120,7 @@ var descriptions = []description{
 		reflect.TypeFor[health](),
 	},
 	{"GET /readyz", nil, "whether the node should get work; needs no token", nil, reflect.TypeFor[health]()},
-	{"GET /metrics", nil, "metrics for Prometheus, as text", nil, nil},
+	{"GET /metrics", []string{"fleet"}, "metrics for Prometheus, as text", nil, nil},
 }
 
 // bytesType stands for bodies that are not JSON.
@@ -131,6 +131,7 @@ var parameters = map[string]string{
 	"name": "of the group", "node": "name or id of the node", "op": "name of the command or query",
 	"ask":    "the path of a question with its parameters, such as /v1/status; repeat it to follow several",
 	"action": "of the effects", "id": "of an effect", "operation": "of the timers or changes",
+	"fleet":  "with the value voters, only the catalog's voters add the metrics of the whole fleet",
 	"by":     "load, size or timers",
 	"prefix": "of the names", "after": "the last one of the previous answer", "limit": "of the answer's length",
 	"load":  "true adds the size and load of each group",

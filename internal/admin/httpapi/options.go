@@ -46,6 +46,9 @@ type Options struct {
 	Gatherer prometheus.Gatherer
 	// Collectors have more metrics of the node. They are registered as long as the server exists.
 	Collectors []prometheus.Collector
+	// ReliesOnVoters reports whether /metrics?fleet=voters leaves out the metrics of the whole fleet. If it is nil, they
+	// are always included. It is called only after the node has opened.
+	ReliesOnVoters func() bool
 	// GroupMetrics adds metrics for each group. Off by default, since there can be many groups.
 	GroupMetrics bool
 	// Profiles serves /debug/pprof/. Off by default.

@@ -122,6 +122,16 @@ func (m *Machine) roomFor(added int, typeName string, maxOfType int) error {
 	return m.roomInType(added, typeName, maxOfType)
 }
 
+// NumCounted returns how many groups count toward the limit of a type, or toward MaxGroups if typeName is empty.
+func (m *Machine) NumCounted(typeName string) int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if typeName == "" {
+		return m.total()
+	}
+	return m.ofType[typeName] - m.lingering[typeName]
+}
+
 // roomInType is the part of roomFor for the type. Groups that linger do not count.
 func (m *Machine) roomInType(added int, typeName string, maxOfType int) error {
 	if n := m.ofType[typeName] - m.lingering[typeName]; added > 0 && maxOfType > 0 && n+added > maxOfType {

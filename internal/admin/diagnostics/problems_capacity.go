@@ -1,0 +1,52 @@
+package diagnostics
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+)
+
+const groupsLimit = "groups_limit"
+
+// isNearLimit reports whether 90% of a limit are used. A limit below 10 is most likely meant to be reached.
+func isNearLimit(used, limit int) bool { return limit >= 10 && used >= limit-limit/10 }
+
+// capacityProblems warns before the fleet, or a type that this node knows, has no room for more groups.
+func capacityProblems(c *catalog.Machine, types map[string]group.Type) (out []view.Problem) {
+	if used := c.NumCounted(""); isNearLimit(used, catalog.MaxGroups) {
+		out = append(out, view.Problem{
+			Kind: groupsLimit, Thing: "fleet",
+			Reason: fmt.Sprintf("the fleet has %d groups, and can have at most %d", used, catalog.MaxGroups),
+			Remedy: "remove groups, or move some types to another fleet",
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(types)) {
+		if used, limit := c.NumCounted(name), maxGroupsOf(types[name]); isNearLimit(used, limit) {
+			out = append(out, view.Problem{
+				Kind: groupsLimit, Thing: name,
+				Reason: fmt.Sprintf("this type has %d groups, and calls that create one fail once it has %d", used, limit),
+				Remedy: "raise MaxGroups in the type's OnDemand, or remove groups of this type",
+			})
+		}
+	}
+	return out
+}
+
+// maxGroupsOf returns 0 if a type has no limit.
+func maxGroupsOf(t group.Type) int {
+	d := typedef.Of(t)
+	if d == nil || !d.OnDemand() {
+		return 0
+	}
+	var o calloption.Options
+	for _, apply := range d.Options() {
+		o = apply(o)
+	}
+	return o.OnDemand.MaxGroups
+}
