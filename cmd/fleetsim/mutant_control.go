@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -11,9 +12,11 @@ import (
 )
 
 // confirm repeats the seed or scope that has caught a bug, without the bug. If that fails too, the check is broken and
-// has caught nothing. args are for a run that has not said how to repeat it.
-func (r *mutantRow) confirm(ctx context.Context, g *plantedBuild, args []string) {
-	args = append(slices.Clone(args), "--count", "1")
+// has caught nothing. If the run has not said how to repeat it, all seeds of the attempt are repeated.
+func (r *mutantRow) confirm(ctx context.Context, s *settings, g *plantedBuild, a attempt) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout+grace)
+	defer cancel()
+	args := append(slices.Clone(a.args), "--count", fmt.Sprint(cmp.Or(int64(s.count), enough[a.level])))
 	if _, replay, ok := strings.Cut(r.Replay, "./cmd/fleetsim "); ok {
 		args = strings.Fields(strings.TrimPrefix(replay, "--plant "+r.Name))
 	}
@@ -29,7 +32,8 @@ func (r *mutantRow) confirm(ctx context.Context, g *plantedBuild, args []string)
 	r.computed(cmd)
 	if err != nil {
 		r.Caught, r.broken = false, true
-		r.Error = fmt.Sprintf("%v: %s: %s", mutants.ErrBrokenTest, strings.Join(args, " "), lastLine(out))
+		r.Error = fmt.Sprintf("%v: %s: %v: %s",
+			mutants.ErrBrokenTest, strings.Join(args, " "), cmp.Or(ctx.Err(), err), lastLine(out))
 		return
 	}
 	g.controls.Store(cmd.String(), true)

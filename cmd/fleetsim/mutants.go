@@ -192,7 +192,7 @@ func (t *trial) run(ctx context.Context, s *settings, g *plantedBuild) {
 			t.row.runProgram(ctx, &limited, g, t.mutant, a.attempt)
 		}
 		if t.row.Caught && a.level != levelTest && t.mutant != nil {
-			t.row.confirm(ctx, g, a.args)
+			t.row.confirm(ctx, &limited, g, a.attempt)
 		}
 		if t.row.Caught || t.row.broken || ctx.Err() != nil {
 			return
