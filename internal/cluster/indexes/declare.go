@@ -111,13 +111,18 @@ func namesIn(c *catalog.Machine, records *globalindex.Records) (names []name) {
 	return slices.Compact(names)
 }
 
+// shards returns how many shards a new index gets. Release 6 does not publish Exact, so one node that does is enough.
+func (p *poll) shards(spec globalindex.Spec) int {
+	spec.Exact = slices.ContainsFunc(p.specs, func(s globalindex.Spec) bool { return s.Exact })
+	return spec.ShardsFor(len(p.nodes))
+}
+
 // follow returns the record that the builds ask for. It is x itself, which may be nil, if that stays as it is.
 func (p *poll) follow(x *globalindex.Index) *globalindex.Index {
 	spec := p.agreed()
 	switch {
 	case spec != nil && (x == nil || x.Dropped || x.Dropping && len(x.Layouts) == 0):
-		next := &globalindex.Index{Type: p.typeName, Shape: spec.Shape, KeyShape: spec.KeyShape}
-		next.Shards = spec.ShardsFor(len(p.nodes))
+		next := &globalindex.Index{Type: p.typeName, Shape: spec.Shape, KeyShape: spec.KeyShape, Shards: p.shards(*spec)}
 		if x != nil {
 			next.Epoch, next.Enforced = x.Epoch, x.Enforced && spec.Unique && !x.Dropped
 		}

@@ -46,7 +46,7 @@ func describe(
 	case wanted < 0:
 		return v, false
 	default:
-		shape, v.Shards = p.specs[wanted].Shape, p.specs[wanted].ShardsFor(len(p.nodes))
+		shape, v.Shards = p.specs[wanted].Shape, p.shards(p.specs[wanted])
 	}
 	v.Table, v.Unique = shape.Table, shape.Unique
 	nodes := c.Nodes()
