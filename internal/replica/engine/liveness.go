@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
@@ -36,6 +37,7 @@ func (h *Directory) LeavesToOthers(g ident.GroupID) bool {
 // Heartbeat receives another node's heartbeat.
 func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	beat, whole := liveness.ReadHeartbeat(payload)
+	beat.ReadAgreed(links.AfterReport(liveness.AboutLinks(payload)))
 	if whole && h.config.OnSynced != nil {
 		h.config.OnSynced(from, boot, beat.Synced)
 	}
@@ -100,17 +102,18 @@ func (h *Host) SendHeartbeats() {
 			l.call(func() { l.down = round.Down })
 		}
 	}
-	clockFor := h.followClocks(now, wall, &round)
+	agreed := h.followClocks(now, wall, &round)
 	h.Health.stalled.Store(h.Health.DiskHangs())
 	cause, own := h.Health.judgeSpeed(now, round.Vitals)
 	h.Health.watchDoubtful(now, own)
 	if h.Health.mayBeHeard() {
 		heartbeat := h.heartbeat(wall, cause, own)
+		heartbeat.Agreed = agreed
 		for _, n := range round.All {
 			heartbeat.Unheard = slices.Contains(round.Down, n)
 			heartbeat.Asks = !slices.Contains(round.Answered, n)
-			heartbeat.Clock = clockFor(n)
-			h.config.Transport.SendHeartbeat(n, h.Health.links.AppendReport(heartbeat.Encode(), n, now))
+			payload := h.Health.links.AppendReport(heartbeat.Encode(), n, now)
+			h.config.Transport.SendHeartbeat(n, heartbeat.AppendAgreed(payload))
 		}
 	}
 	h.Maintenance.relieveDisk()

@@ -73,28 +73,18 @@ func (m *member) largeCatalog() *consensus.Configuration {
 	return nil
 }
 
-// followClocks updates the time of the groups. It returns which time the heartbeats of this round carry to each node.
-func (h *Host) followClocks(now, wall int64, round *liveness.Round) (clockFor func(ident.NodeID) int64) {
-	clock, c := &h.Clock.agreed, h.catalog().largeCatalog()
-	var voters []ident.NodeID
-	if c != nil {
-		voters = routes.Others(&consensus.Configuration{Voters: c.Voters, Outgoing: c.Outgoing}, 0)
-	}
-	votes := slices.Contains(voters, h.node)
-	if c == nil || votes {
-		clock.Follow(now, wall, round.Clocks, len(round.All))
-	} else {
-		clock.FollowVoters(now, wall, round, voters, len(voters)+len(c.Learners)-1)
-	}
-	return func(to ident.NodeID) int64 {
-		switch {
-		case !votes || slices.Contains(voters, to):
-			return wall
-		case clock.Certain():
-			return now + clock.Ahead()
-		}
+// followClocks updates the time of the groups. It returns liveness.Heartbeat.Agreed.
+func (h *Host) followClocks(now, wall int64, round *liveness.Round) int64 {
+	clock := &h.Clock.agreed
+	if c := h.catalog().largeCatalog(); c != nil && len(round.All) < len(c.Voters)+len(c.Learners)-1 {
+		clock.FollowAgreed(now, wall, round, len(c.Voters)+len(c.Learners)-1)
 		return 0
 	}
+	clock.Follow(now, wall, round.Clocks, len(round.All))
+	if len(round.All) < fullMeshNodes || h.Health.fewLinks.Load() {
+		return 0
+	}
+	return clock.Confirmed(now)
 }
 
 // watchDoubtful exchanges heartbeats with the nodes that may be down or behind a broken link, so that calls to them

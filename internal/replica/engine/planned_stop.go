@@ -25,9 +25,6 @@ func (h *Host) tellOfStop(stopped bool) {
 	}
 	beat := h.heartbeat(h.exec.Now().UnixNano(), h.Health.Slowness().Cause, liveness.Vitals{})
 	beat.Stopped = stopped
-	if h.catalog().largeCatalog() != nil {
-		beat.Clock = 0 // some peers expect the agreed time
-	}
 	for _, n := range h.Health.peers.Nodes() {
 		h.config.Transport.SendHeartbeat(n, h.Health.links.AppendReport(beat.Encode(), n, h.exec.Monotonic()))
 	}
@@ -113,7 +110,7 @@ func (h *Health) noteRestart() { h.restartUntil.Store(h.exec.Monotonic() + int64
 // hurryElection makes a member campaign soon if it is awake without a leader around a planned restart. The restart
 // leaves sleeping groups without leaders. Such a group may be woken by something other than a call, or by a candidate
 // that cannot win because it has just returned. Calls would then wait for an election timeout. The voters take turns,
-// and none interrupts an election in a new term, unless it has not voted there and has waited for patientTurns.
+// and none interrupts an election in a new term, unless it has not voted there and has had no leader for patientTurns.
 func (m *member) hurryElection() {
 	h := &m.host.Health
 	if m.core.Leader() != 0 || m.core.Asleep() {

@@ -20,7 +20,7 @@ var fewLinksMutants = []Mutant{
 	},
 	{
 		Name: "quiet-voters-send-their-own-clocks", Hazard: 430, File: "internal/replica/engine/partners.go", Level: ByTest,
-		Old: "return now + clock.Ahead()", New: "return wall",
+		Old: "return clock.Confirmed(now)", New: "return wall",
 		Why: smallFleets, CaughtBy: "./internal/testing/sim -run ^TestHazard430_WrongClocksAreOutvotedWithFewLinks$",
 	},
 	{

@@ -80,6 +80,15 @@ func readReport(b []byte) (r report, ok bool) {
 	return r, r.sent != 0
 }
 
+// AfterReport returns the bytes that follow a report.
+func AfterReport(b []byte) []byte {
+	if len(b) < 14 || len(b) < 14+9*int(b[12]) {
+		return nil
+	}
+	b = b[13+9*int(b[12]):]
+	return b[min(len(b), 1+8*int(b[0])):]
+}
+
 // about returns what the sender says of its link to a node.
 func (r *report) about(node ident.NodeID) flags {
 	for _, t := range r.troubles {

@@ -362,5 +362,8 @@ func FuzzReport(f *testing.F) {
 		if again := r.append(nil); ok && max(len(r.troubles), len(r.reaches)) <= maxListed && !slices.Equal(again, b[:len(again)]) {
 			t.Errorf("%x is written back as %x", b, again)
 		}
+		if ok && len(AfterReport(b)) != len(b)-14-9*len(r.troubles)-8*len(r.reaches) {
+			t.Errorf("%x is said to end before %x", b, AfterReport(b))
+		}
 	})
 }

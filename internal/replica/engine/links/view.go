@@ -2,7 +2,6 @@ package links
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -126,9 +125,14 @@ func (v *View) Relayed() (nodes []ident.NodeID) {
 // missedByMany is how many nodes must miss another one until it is suspected. One or two may be cut off themselves.
 const missedByMany = 3
 
-// Suspected returns both ends of all avoided links, and the nodes that several others do not hear, in no order.
+// Suspected returns the ends of avoided links, and the nodes that several others do not hear, in no order.
 func (v *View) Suspected() []ident.NodeID {
-	nodes := slices.Collect(maps.Keys(v.avoided))
+	var nodes []ident.NodeID
+	for node, ends := range v.avoided {
+		if len(ends) > 1 || len(v.avoided[ends[0]]) == 1 { // otherwise the fault is at the other end
+			nodes = append(nodes, node)
+		}
+	}
 	for node, count := range v.missed {
 		if count >= missedByMany {
 			nodes = append(nodes, node)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 // Clock is the time of the groups on this node. It follows the median of the clocks of this node and of the nodes
@@ -16,6 +15,7 @@ import (
 type Clock struct {
 	ahead  atomic.Int64 // how far this time is ahead of the monotonic clock, 0 until it is known
 	alone  atomic.Bool  // no other clock was heard since the start
+	told   atomic.Bool  // FollowAgreed has had an agreed time
 	wrong  atomic.Int64 // by how much this node's own clock is ahead of the median, 0 if it is right
 	atTick atomic.Int64 // the monotonic time of the last tick, 0 before the first
 
@@ -88,21 +88,26 @@ func (c *Clock) Follow(now, wall int64, others []int64, known int) {
 	c.confirmed = agreeing > 1 && 2*agreeing > known+1
 }
 
-// FollowVoters is Follow for a node that hears only a part of a fleet, in which wrong clocks could be the majority.
-// The catalog's voters hear all nodes, and send it their agreed time in place of their own clocks. Each of them counts
-// twice, so that one is enough to outvote this node. The other peers count only if the time is not known otherwise.
-func (c *Clock) FollowVoters(now, wall int64, r *Round, voters []ident.NodeID, otherNodes int) {
-	var times []int64
-	for i, node := range r.clockOf {
-		if slices.Contains(voters, node) {
-			times = append(times, r.Clocks[i], r.Clocks[i])
-		}
+// Confirmed returns the time in ns since 1970 if the clocks of most nodes agree with it, and else 0.
+func (c *Clock) Confirmed(now int64) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.confirmed {
+		return 0
 	}
-	isUp := func(voter ident.NodeID) bool { return !slices.Contains(r.Down, voter) }
-	if len(times) > 0 || c.Certain() || slices.ContainsFunc(voters, isUp) {
-		c.Follow(now, wall, times, 2*len(voters))
-	} else {
-		c.Follow(now, wall, r.Clocks, otherNodes)
+	return now + c.ahead.Load()
+}
+
+// FollowAgreed is Follow for a node that hears only a part of the fleet, in which wrong clocks could be the majority.
+// It follows the confirmed times of the peers that hear all nodes. Each counts twice, so that one outvotes this node.
+// While there are none, the last such time continues. The peers' own clocks count only before the first.
+func (c *Clock) FollowAgreed(now, wall int64, r *Round, known int) {
+	switch {
+	case len(r.agreed) > 0:
+		c.told.Store(true)
+		c.Follow(now, wall, slices.Repeat(r.agreed, 2), 2*len(r.agreed))
+	case !c.told.Load():
+		c.Follow(now, wall, r.Clocks, known)
 	}
 }
 

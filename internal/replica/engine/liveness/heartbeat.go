@@ -4,12 +4,13 @@ import "encoding/binary"
 
 // A Heartbeat is what a node tells each peer, however many quiet and sleeping groups they share:
 //
-//	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals [flags(1) [links]]]]
+//	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals [flags(1) [links [agreed(8)]]]]]
 //
-// Release 2 sends no cut, and release 3 no vitals. Package links has the last part, which releases up to 5 leave out.
-// Releases up to 6 ignore Stopping, Stopped, Asks and NoTransfers.
+// Release 2 sends no cut, and release 3 no vitals. Package links has its own part, which releases up to 5 leave out.
+// Releases up to 6 ignore Stopping, Stopped, Asks, NoTransfers and Agreed.
 type Heartbeat struct {
-	Clock        int64  // ns since 1970, or 0 if it is unknown; see also Clock.FollowVoters
+	Clock        int64  // ns since 1970
+	Agreed       int64  // likewise, the result of Clock.Confirmed; 0 if it is left out
 	Synced       uint64 // how far the node's log is synced
 	Full         bool   // its disk is full
 	Short        bool   // of memory
@@ -40,6 +41,21 @@ func (h Heartbeat) Encode() []byte {
 	b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals)
 	return append(b, bit(h.Short)|bit(h.Tight)<<1|bit(h.RefusesLoads)<<2|bit(h.Unheard)<<3|
 		bit(h.Stopping)<<4|bit(h.Stopped)<<5|bit(h.Asks)<<6|bit(h.NoTransfers)<<7)
+}
+
+// AppendAgreed appends what follows the part about links.
+func (h *Heartbeat) AppendAgreed(b []byte) []byte {
+	if h.Agreed == 0 {
+		return b
+	}
+	return binary.LittleEndian.AppendUint64(b, uint64(h.Agreed))
+}
+
+// ReadAgreed reads what follows the part about links.
+func (h *Heartbeat) ReadAgreed(b []byte) {
+	if len(b) >= 8 {
+		h.Agreed = int64(binary.LittleEndian.Uint64(b))
+	}
 }
 
 // AboutLinks returns what was appended to an encoded heartbeat.

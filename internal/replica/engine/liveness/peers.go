@@ -60,6 +60,7 @@ type Peer struct {
 	unheardAt   int64 // since when its heartbeats have said so
 	members     int   // how many members here have a peer on that node
 	clockAt     int64 // time of the heartbeat that showed the clock
+	agreed      int64 // like Clock, for Heartbeat.Agreed
 	vitals      Vitals
 }
 
@@ -172,8 +173,9 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 	p.Heard, p.Down, p.Boot = max(p.Heard, now), false, boot
 	if whole {
 		p.Clock, p.clockAt = beat.Clock-now, now
-		if beat.Clock == 0 {
-			p.Clock = 0
+		p.agreed = 0
+		if beat.Agreed != 0 {
+			p.agreed = beat.Agreed - now
 		}
 		if p.Full = beat.Full; p.Full {
 			l.heardFull.Store(now)
@@ -217,7 +219,7 @@ type Round struct {
 	DownChanged bool
 	Silent      map[ident.NodeID]bool // those that are down since this round
 	Clocks      []int64               // for Clock.Follow
-	clockOf     []ident.NodeID        // the node of each of them
+	agreed      []int64               // for Clock.FollowAgreed
 	Vitals      []Vitals              // for Speed.Judge
 }
 
@@ -262,8 +264,8 @@ func (l *Peers) Check(now int64, c *Clock) Round {
 			// a majority with one that is wrong now. Until its next heartbeat, it counts for the time as it is.
 			r.Clocks = append(r.Clocks, c.Ahead())
 		}
-		if len(r.Clocks) > len(r.clockOf) {
-			r.clockOf = append(r.clockOf, n)
+		if !p.Down && p.agreed != 0 && now-p.clockAt <= int64(NodeTimeout) {
+			r.agreed = append(r.agreed, p.agreed)
 		}
 	}
 	slices.Sort(r.All)
