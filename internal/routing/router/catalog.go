@@ -74,6 +74,9 @@ func (r *Router) CatchUp(ctx context.Context) error {
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = fmt.Errorf("%w (%v)", rpc.ErrNoAnswer, err)
 	}
+	if errors.Is(err, context.Canceled) && r.Exec.Err() != nil { // the round has ended with the node
+		err = rpc.ErrClosed
+	}
 	if err != nil {
 		return fmt.Errorf("ask the leader of the catalog: %w", err)
 	}
