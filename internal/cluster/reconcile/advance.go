@@ -413,7 +413,18 @@ func (r *Reconciler) nextStep(s *consensus.Status, t target) step {
 	if r.Health.ReachesAll(r.ID, &s.Config) && ids(t.voters)[s.ID] { // a leader that stays does not hand over to one at a broken link
 		mayLead = func(id ident.NodeID) bool { return r.mayLead(id) && r.Health.ReachesAll(id, &s.Config) }
 	}
-	return nextStep(s, t, r.ID, mayLead, r.Peers.Hears, r.nodeName)
+	next := nextStep(s, t, r.ID, mayLead, r.Peers.Hears, r.nodeName)
+	if next.kind == stepTransfer && !next.optional && !r.Health.ReachesAll(next.to, &s.Config) {
+		// That node could hand the leadership back to this one, which must leave.
+		isBetter := func(id ident.NodeID) bool {
+			stays := slices.ContainsFunc(t.voters, func(m consensus.Member) bool { return ident.NodeID(m.Node) == id })
+			return stays && r.mayLead(id) && r.Health.ReachesAll(id, &s.Config)
+		}
+		if to, ok := successor(s, 0, r.ID, isBetter); ok {
+			next.to, next.reason = to, "node "+r.nodeName(to)+": this node leaves the group"
+		}
+	}
+	return next
 }
 
 // take carries out a step.
