@@ -50,7 +50,7 @@ func TestHazard350_CommandsDoWhatTheyPrint(t *testing.T) {
 		for _, quick := range quickSeeds {
 			run(quick)
 		}
-		if !integration.Enabled(t) {
+		if !integration.Enabled(t) || testing.Short() { // with the race detector, each seed takes minutes
 			break
 		}
 		for _, slow := range slowSeeds {
