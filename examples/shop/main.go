@@ -127,7 +127,7 @@ func handle[R any](mux *http.ServeMux, pattern string, do func(r *http.Request, 
 		switch result, err := do(r, r.Header.Get("Idempotency-Key"), n); {
 		case err == nil:
 			json.NewEncoder(w).Encode(result)
-		case group.OutcomeOf(err) == group.Final:
+		case group.OutcomeOf(err) == group.Final && !group.IsTemporary(err):
 			http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		default:
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
