@@ -39,6 +39,9 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	for seed := uint64(1); reached[halfRewound] == 0 && seed <= 10; seed++ {
 		try(pastCase{past.Cancels, seed})
 	}
+	for seed := uint64(1); reached["objects that are rewound after a restore"] == 0 && seed <= 20; seed++ { // likewise
+		try(pastCase{past.Backups, seed})
+	}
 	for seed := uint64(1); reached["nodes that are deployed late"] == 0 && seed <= 20; seed++ { // a rare draw, likewise
 		try(pastCase{past.Rollbacks, seed})
 	}
