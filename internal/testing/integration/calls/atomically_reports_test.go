@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,6 +42,7 @@ func TestOperatorsSeeConflictsAndHoldsButNoFailures(t *testing.T) {
 		})
 		noErrors(t, err)
 
+		synctest.Wait() // the leader counts an expired hold after its release, which has let the function go on
 		families, err := registry.Gather()
 		noErrors(t, err)
 		got := make(map[string]float64)
