@@ -44,9 +44,5 @@ func maxGroupsOf(t group.Type) int {
 	if d == nil || !d.OnDemand() {
 		return 0
 	}
-	var o calloption.Options
-	for _, apply := range d.Options() {
-		o = apply(o)
-	}
-	return o.OnDemand.MaxGroups
+	return calloption.Resolve(d.Options()).OnDemand.MaxGroups
 }

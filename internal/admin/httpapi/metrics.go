@@ -100,13 +100,10 @@ func (m *metrics) observe(pattern, method string, status int, took time.Duration
 }
 
 func (s *Server) showMetrics(w http.ResponseWriter, r *http.Request) error {
-	switch from := r.URL.Query().Get("fleet"); from {
-	case "":
-		s.metrics.show.ServeHTTP(w, r)
-	case "voters":
+	if r.URL.Query().Get("fleet") == "voters" { // an existing scraper may use this parameter for its own purposes
 		s.metrics.showShare().ServeHTTP(w, r)
-	default:
-		return newError(KindInvalid, "give fleet=voters, or leave it out", fmt.Sprintf("fleet is %q", from))
+	} else {
+		s.metrics.show.ServeHTTP(w, r)
 	}
 	return nil
 }

@@ -113,6 +113,8 @@ func TestOnlyVotersNeedToReportTheFleet(t *testing.T) {
 	_, text, _ := ask(t, s, "GET", "/metrics?fleet=voters", "", "Accept", "text/plain")
 	contains(t, text, `raftfleet_up 1`, `raftfleet_groups 2`)
 	learner.Store(true)
+	_, text, _ = ask(t, s, "GET", "/metrics?fleet=shop", "", "Accept", "text/plain")
+	contains(t, text, `raftfleet_groups 2`)
 	contains(t, metrics(t, s), `raftfleet_groups 2`)
 
 	n.Do(func(n *admintest.Node) { n.Fail["Status"] = errors.New("nobody should ask") })
@@ -120,8 +122,5 @@ func TestOnlyVotersNeedToReportTheFleet(t *testing.T) {
 	contains(t, text, `raftfleet_up 1`, `raftfleet_ready 1`)
 	if strings.Contains(text, "raftfleet_node_members") || !strings.Contains(text, "raftfleet_admin_requests_total") {
 		t.Errorf("a node without a vote reports:\n%s", text)
-	}
-	if code, body, _ := ask(t, s, "GET", "/metrics?fleet=voter", ""); code != 400 {
-		t.Errorf("a misspelled value gets %d %s", code, body)
 	}
 }
