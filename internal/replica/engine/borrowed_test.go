@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/borrowed"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -21,7 +22,7 @@ func (p *padded) Apply(meta group.Meta, b []byte) ([]byte, error) {
 
 var (
 	paddedType = group.RawType("padded", func() group.Machine { return new(padded) })
-	padding    = bytes.Repeat([]byte("padding."), reusedBytes/8)
+	padding    = bytes.Repeat([]byte("padding."), borrowed.MinBytes/8)
 )
 
 // Released memory is overwritten in these tests.

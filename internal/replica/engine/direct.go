@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
@@ -46,7 +47,8 @@ func (c *directCoordinator) Expire(d *parked.Transaction, why error) {
 // keeps its participants locked until there is one again. The round runs beside the prepare, which takes longer.
 func (c *directCoordinator) Confirm() {
 	m, q, l := (*member)(c), &c.queue, c.loop
-	if q.confirming || l.now()-m.inflight.ProposedAt() < int64(parked.ConfirmAfter) && !l.halfDown(m.core.Configuration().Voters) {
+	if q.confirming || l.now()-m.inflight.ProposedAt() < int64(parked.ConfirmAfter) &&
+		!liveness.HalfDown(l.down, m.core.Configuration().Voters) {
 		return
 	}
 	q.confirming = true

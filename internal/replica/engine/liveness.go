@@ -102,7 +102,7 @@ func (h *Host) SendHeartbeats() {
 			l.call(func() { l.down = round.Down })
 		}
 	}
-	agreed := h.followClocks(now, wall, &round)
+	agreed := h.Clock.agreed.FollowRound(now, wall, &round, h.catalog().largeCatalog(), h.Health.fewLinks.Load())
 	h.Health.stalled.Store(h.Health.DiskHangs())
 	cause, own := h.Health.judgeSpeed(now, round.Vitals)
 	h.Health.watchDoubtful(now, own)

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/borrowed"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
@@ -364,7 +365,7 @@ func (l *eventLoop) step(in *inMessage) {
 	if len(msg.Entries) > 0 && !l.trimToRoom(m, msg) {
 		return
 	}
-	memory = l.host.copySmall(msg.Entries, memory)
+	memory = borrowed.Pool{Always: l.host.config.Manual}.CopySmall(msg.Entries, memory)
 	if err = m.core.Step(*msg); msg.Kind == consensus.MsgAppendReply {
 		m.progress.Note()
 	}

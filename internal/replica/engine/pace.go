@@ -6,7 +6,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
-	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -132,22 +131,10 @@ func (m *member) allowQuiet() {
 func (m *member) needsTicks() bool {
 	if m.role == consensus.Leader {
 		// Without a quorum it must tick until it steps down, or its followers would go on trusting it.
-		c := m.core.Configuration()
-		return m.handover.Awaited() || len(m.loop.down) > 0 && (m.loop.halfDown(c.Voters) || m.loop.halfDown(c.Outgoing))
+		return m.handover.Awaited() || liveness.BreakQuorum(m.loop.down, m.core.Configuration())
 	}
 	// Its node is down already, so no later silence would be noticed.
 	return len(m.loop.down) > 0 && slices.Contains(m.loop.down, m.routes.NodeOf(m.core, m.core.Leader()))
-}
-
-// halfDown reports whether so many voters are on nodes that are down that the others are no majority.
-func (l *eventLoop) halfDown(voters []consensus.Member) bool {
-	down := 0
-	for i := range voters {
-		if slices.Contains(l.down, ident.NodeID(voters[i].Node)) {
-			down++
-		}
-	}
-	return down > 0 && 2*down >= len(voters)
 }
 
 // quietUntil returns the monotonic time at which a quiet member has something to do.

@@ -12,9 +12,6 @@ import (
 
 // This file decides which nodes get heartbeats. See "Who exchanges heartbeats" in DESIGN.md.
 
-// fullMeshNodes is the size of the largest fleet in which all nodes exchange heartbeats.
-const fullMeshNodes = 9
-
 // peerNodes are the other nodes of a member's configuration, as Health.peers has counted them.
 type peerNodes struct {
 	nodes  []ident.NodeID
@@ -57,8 +54,7 @@ func (m *member) needsOnlyVoters() bool {
 // allowsFewLinks is for a catalog's member. It is false during an upgrade, because a node that recovers the catalog
 // then must not raise the cluster version without hearing all nodes.
 func (m *member) allowsFewLinks(c *consensus.Configuration) bool {
-	return len(c.Voters) >= 3 && len(c.Voters)+len(c.Learners) > fullMeshNodes &&
-		feature.FewLinks.In(m.applier.Rules()) && m.hasNewestRules()
+	return liveness.ExceedsFullMesh(c) && feature.FewLinks.In(m.applier.Rules()) && m.hasNewestRules()
 }
 
 // largeCatalog returns the configuration of a catalog's member if it allows few links, and else nil. m may be nil.
@@ -71,20 +67,6 @@ func (m *member) largeCatalog() *consensus.Configuration {
 		return c
 	}
 	return nil
-}
-
-// followClocks updates the time of the groups. It returns liveness.Heartbeat.Agreed.
-func (h *Host) followClocks(now, wall int64, round *liveness.Round) int64 {
-	clock := &h.Clock.agreed
-	if c := h.catalog().largeCatalog(); c != nil && len(round.All) < len(c.Voters)+len(c.Learners)-1 {
-		clock.FollowAgreed(now, wall, round, len(c.Voters)+len(c.Learners)-1)
-		return 0
-	}
-	clock.Follow(now, wall, round.Clocks, len(round.All))
-	if len(round.All) < fullMeshNodes || h.Health.fewLinks.Load() {
-		return 0
-	}
-	return clock.Confirmed(now)
 }
 
 // watchDoubtful exchanges heartbeats with the nodes that may be down or behind a broken link, so that calls to them

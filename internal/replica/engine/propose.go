@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/borrowed"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
@@ -322,7 +323,7 @@ const longestTimeout = 365 * 24 * time.Hour
 // proposeBatch proposes an entry with the first proposals, and returns how many fit.
 func (m *member) proposeBatch(proposals []queue.Proposal, now int64) int {
 	n, size := queue.Fitting(proposals)
-	b, memory := m.host.newEntry(size)
+	b, memory := borrowed.Pool{Always: m.host.config.Manual}.NewEntry(size)
 	b = logentry.AppendHeader(b, now)
 	first := 0 // the position of the first command
 	// New rules come ahead of the commands, which may need them. But some items count only as the first one.

@@ -19,8 +19,8 @@ var fewLinksMutants = []Mutant{
 		Why: smallFleets, CaughtBy: strangersStory,
 	},
 	{
-		Name: "quiet-voters-send-their-own-clocks", Hazard: 430, File: "internal/replica/engine/partners.go", Level: ByTest,
-		Old: "return clock.Confirmed(now)", New: "return wall",
+		Name: "quiet-voters-send-their-own-clocks", Hazard: 430, File: "internal/replica/engine/liveness/mesh.go",
+		Level: ByTest, Old: "return c.Confirmed(now)", New: "return wall",
 		Why: smallFleets, CaughtBy: "./internal/testing/sim -run ^TestHazard430_WrongClocksAreOutvotedWithFewLinks$",
 	},
 	{

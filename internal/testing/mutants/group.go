@@ -53,8 +53,9 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/replica/engine -run ^TestHazard93_",
 	},
 	{
-		Name: "small-entries-keep-large-memory", Hazard: 95, File: "internal/replica/engine/borrowed.go", Level: ByTest,
-		Old: "cap(memory.Bytes) <= 4*size", New: "size > 0",
+		Name: "small-entries-keep-large-memory", Hazard: 95, File: "internal/replica/engine/borrowed/borrowed.go",
+		Level: ByTest,
+		Old:   "cap(memory.Bytes) <= 4*size", New: "size > 0",
 		Why:      "it only costs memory",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard95_",
 	},
