@@ -50,7 +50,11 @@ func (r *runner) send(o *object, c call, query bool) (a answer, err error) {
 		r.note("  %s, after a fault: %v", o.name, err)
 		r.Allow(afterFault)
 		r.awaitCalm()
-		err = r.Try(job)
+		// A retry that is refused says nothing about the first attempt.
+		again := r.Try(job)
+		if again == nil || query || group.OutcomeOf(err) != group.Unknown || group.OutcomeOf(again) == group.Final {
+			err = again
+		}
 	}
 	return a, err
 }
