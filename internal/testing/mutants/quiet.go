@@ -23,7 +23,7 @@ var quietMutants = []Mutant{
 	},
 	{
 		Name: "quiet-leader-stays-without-a-quorum", Hazard: 190, File: "internal/replica/engine/pace.go",
-		Old: "return down > 0 && 2*down", New: "return down < 0 && 2*down", CaughtBy: quietGroupsHold,
+		Old: " || liveness.BreakQuorum(m.loop.down, m.core.Configuration())", New: "", CaughtBy: quietGroupsHold,
 	},
 	{
 		Name: "quiet-leader-fails-and-tells-nobody", Hazard: 190, File: "internal/replica/engine/member.go", Level: ByTest,
