@@ -111,7 +111,7 @@ func (c Config) Validate() error {
 // These were reported with Persisted, and not compacted since. Storage should answer from memory or with a single read.
 type Storage interface {
 	// Entries returns the entries from lo on and below hi, without gaps: at least one, and then as many as fit in
-	// maxBytes of data.
+	// maxBytes of data. New may also ask for the entry at the index of the snapshot: return an error if that is gone.
 	Entries(lo, hi uint64, maxBytes uint64) ([]Entry, error)
 }
 

@@ -93,9 +93,9 @@ func (c *Core) beginFirstTerm(leader MemberID) error {
 func (c *Core) scan(start Start) error {
 	l, snap := &c.log, start.Snapshot
 	if start.LastIndex <= snap.Index {
-		if start.LastIndex < snap.Index {
-			c.discardLog()
-		} else if start.Rested.Leader == 0 && c.contradictsSnapshot() { // a member that has rested was checked before
+		// No entry precedes a group's first snapshot, and a member that has rested was checked before.
+		mayConflict := snap.Index > 1 && start.Rested.Leader == 0
+		if start.LastIndex < snap.Index || mayConflict && c.contradictsSnapshot() {
 			c.discardLog()
 		}
 		return nil

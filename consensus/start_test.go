@@ -148,3 +148,12 @@ func TestPure(t *testing.T) {
 		}
 	}
 }
+
+func TestANewGroupReadsNoStorage(t *testing.T) {
+	var panics unreliableStorage // it has nothing to pass a read on to
+	c := Core{}
+	c.log.storage, c.log.snapIndex, c.log.snapTerm = &panics, 1, 1
+	if err := c.scan(Start{Snapshot: SnapshotMeta{Index: 1, Term: 1}, LastIndex: 1}); err != nil {
+		t.Error(err)
+	}
+}
