@@ -47,13 +47,13 @@ func (s *State) Try(l trial.Leader, now int64, t typedef.Trial) (a typedef.Trial
 	defer e.close()
 	defer e.MakesNoEntry()
 	e.raiseRules(nil)
-	if t.Tracked() {
-		e.indexes.AdoptIfNew()
+	for _, st := range e.stages {
+		st.BeginTrial(t.Tracked())
 	}
 	a, cause = s.openNotes().attempts.Try(&e.Draft, t)
 	a.Time = now
-	if l.Claims != nil {
-		*l.Claims = e.indexes.Claims()
+	for _, st := range e.stages {
+		st.FinishTrial()
 	}
 	if l.Used != nil {
 		*l.Used = e.TakeUsage()

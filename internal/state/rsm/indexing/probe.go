@@ -59,14 +59,6 @@ func hasKey(t *trial.Trial, key globalindex.Key) bool {
 	return len(v.rowsWith(key.Index, []byte(key.Key))) > 0
 }
 
-// AdoptIfNew lets the trial of an object that has no state yet follow the policy that its first entry will adopt.
-// Otherwise the trial would miss duplicates among its own rows.
-func (s *Stage) AdoptIfNew() {
-	if d := s.Draft; s.policy == nil && len(d.Data()) == 0 && !d.State.Ledger.Locked() {
-		s.adopt(s.fleet)
-	}
-}
-
 // probeNew is probe for an object that has only the rows of the transaction's own steps. It may not follow a policy yet, and may still count as dormant.
 func (v *view) probeNew(p *globalindex.Probe) (a globalindex.Probed) {
 	d := v.declared(p.Shape)

@@ -110,8 +110,8 @@ func (s *Stage) Begin(items []protocol.Item) {
 	}
 }
 
-// Claims returns what must be confirmed for the commands so far, or nil.
-func (s *Stage) Claims() *globalindex.Claims {
+// claimed returns what must be confirmed for the commands so far, or nil.
+func (s *Stage) claimed() *globalindex.Claims {
 	if s.policy == nil {
 		return s.Draft.Claimed(globalindex.Version{})
 	}
@@ -120,8 +120,23 @@ func (s *Stage) Claims() *globalindex.Claims {
 
 // Finish implements stage.Stage. It adds the claims to the evaluation.
 func (s *Stage) Finish() error {
-	s.Draft.Claims = s.Claims()
+	s.Draft.Claims = s.claimed()
 	return nil
+}
+
+// BeginTrial implements stage.Stage. An object that has no state yet follows the policy that its first entry will
+// adopt. Otherwise the trial would miss duplicates among its own rows.
+func (s *Stage) BeginTrial(tracked bool) {
+	if d := s.Draft; tracked && s.policy == nil && len(d.Data()) == 0 && !d.State.Ledger.Locked() {
+		s.adopt(s.fleet)
+	}
+}
+
+// FinishTrial implements stage.Stage. It gives the claims to the leader, if that has asked for them.
+func (s *Stage) FinishTrial() {
+	if claims := s.Draft.Leader.Claims; claims != nil {
+		*claims = s.claimed()
+	}
 }
 
 // Admits implements stage.Stage.

@@ -24,6 +24,11 @@ type Stage interface {
 	Admits(it *protocol.Item, action lifecycle.Action) bool
 	// Finish is called after the last item. An error discards the entry.
 	Finish() error
+
+	// BeginTrial and FinishTrial take the place of Begin and Finish around the trial of a transaction function.
+	// tracked is typedef.Trial.Tracked.
+	BeginTrial(tracked bool)
+	FinishTrial()
 }
 
 // Idle is a Stage that does nothing. A stage embeds it, and replaces the methods that it needs.
@@ -35,6 +40,8 @@ func (Idle) KeepsAlive() bool                             { return false }
 func (Idle) Begin([]protocol.Item)                        {}
 func (Idle) Admits(*protocol.Item, lifecycle.Action) bool { return true }
 func (Idle) Finish() error                                { return nil }
+func (Idle) BeginTrial(bool)                              {}
+func (Idle) FinishTrial()                                 {}
 
 // A Server serves the kinds of requests that belong to one feature. In an object it runs on the leader, and the entry has what it changed.
 // In a state machine it runs on every member. An error is the request's answer.
