@@ -53,13 +53,8 @@ func (c *Clock) Follow(now, wall int64, others []int64, known int) {
 	slices.Sort(clocks)
 	middle := (len(clocks) - 1) / 2
 	median := clocks[middle] // the earlier one of two, since a leap forward cannot be undone
-	if agree(own, median) {
-		median, c.wrongSince = own, 0
-		c.wrong.Store(0)
-	} else if c.wrongSince == 0 {
-		c.wrongSince = now
-	} else if now-c.wrongSince >= int64(wrongClockDelay) {
-		c.wrong.Store(own - median)
+	if c.judgeOwn(now, own, median) {
+		median = own
 	}
 	if c.confirmed && median < min(own, have) && agree(own, have) && now-c.wrongSince < int64(setBackDelay) {
 		return
@@ -88,6 +83,21 @@ func (c *Clock) Follow(now, wall int64, others []int64, known int) {
 	c.confirmed = agreeing > 1 && 2*agreeing > known+1
 }
 
+// judgeOwn records and reports whether this node's clock agrees with the right time. The caller holds mu.
+func (c *Clock) judgeOwn(now, own, right int64) bool {
+	switch {
+	case agree(own, right):
+		c.wrongSince = 0
+		c.wrong.Store(0)
+		return true
+	case c.wrongSince == 0:
+		c.wrongSince = now
+	case now-c.wrongSince >= int64(wrongClockDelay):
+		c.wrong.Store(own - right)
+	}
+	return false
+}
+
 // Confirmed returns the time in ns since 1970 if the clocks of most nodes agree with it, and else 0.
 func (c *Clock) Confirmed(now int64) int64 {
 	c.mu.Lock()
@@ -108,6 +118,10 @@ func (c *Clock) FollowAgreed(now, wall int64, r *Round, known int) {
 		c.Follow(now, wall, slices.Repeat(r.agreed, 2), 2*len(r.agreed))
 	case !c.told.Load():
 		c.Follow(now, wall, r.Clocks, known)
+	case len(r.Clocks) > 0:
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.judgeOwn(now, wall-now, c.ahead.Load())
 	}
 }
 
