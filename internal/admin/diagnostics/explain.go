@@ -64,6 +64,9 @@ func (in *Inspector) whyNotLeading(g *catalog.Group) string {
 	case !in.Health.Links().ReachesAll(g.Preferred, g.ConfiguredNodes()):
 		return "its link to another member is broken, or has been lately"
 	}
+	if _, watched := in.Health.Links().To(g.Preferred); !watched && g.Preferred != in.ID {
+		return "it takes over once it has caught up, unless balancing is paused or fleetctl doctor reports that node"
+	}
 	return "it takes over once its member has caught up and can serve the group, unless balancing is paused"
 }
 

@@ -245,7 +245,7 @@ func (ctl *Backups) logEnds(ctx context.Context) logEnds {
 func (ctl *Backups) LogEnds(ctx context.Context) (map[ident.GroupID]engine.LogEnd, error) {
 	ends, err := ctl.Directory.LogEnds(ctx)
 	if err == nil {
-		ends[noGroup] = engine.LogEnd{Boot: ctl.Boot}
+		ends[noGroup] = engine.LogEnd{Boot: ctl.Boot, Full: ctl.Health.DiskFull(ctl.ID)}
 	}
 	return ends, err
 }

@@ -89,3 +89,16 @@ func TestHazard63_AGroupOnFullDisksIsReadFromItsNewestLog(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupSeesFullDisksWithoutHeartbeats(t *testing.T) {
+	members := []catalog.Member{{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}}
+	g := &catalog.Group{ID: 7, ConfiguredIndex: 1, Membership: &catalog.Membership{Target: members}}
+	none, all := func(ident.NodeID) bool { return false }, func(ident.NodeID) bool { return true }
+	ends := make(logEnds)
+	for _, m := range members {
+		ends[m.Node] = map[ident.GroupID]engine.LogEnd{noGroup: {Full: true}}
+		if got, want := ends.stopped(g, none, all), len(ends) >= 2; got != want {
+			t.Errorf("with %d full disks, stopped is %t", len(ends), got)
+		}
+	}
+}

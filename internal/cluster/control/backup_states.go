@@ -105,7 +105,7 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 	if record.Phase == catalog.Archived && fromMembers(record.ConfiguredNodes(), readRequest{Closed: record.ClosedBy()}, 0) {
 		return nil
 	}
-	if s.stopped(record) {
+	if s.ends.stopped(record, s.Health.DiskFull, s.Peers.Hears) {
 		if nodes, last := newestLogs(record, s.ends); fromMembers(nodes, readRequest{WholeLog: true}, last) {
 			return nil
 		}
@@ -128,12 +128,13 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 }
 
 // stopped reports whether full disks keep a group from committing anything. A new leader then never learns what is committed.
-func (s *states) stopped(g *catalog.Group) bool {
+// isFull is more recent than the ends, but knows only the nodes that exchange heartbeats with this one.
+func (ends logEnds) stopped(g *catalog.Group, isFull, hears func(ident.NodeID) bool) bool {
 	able, full := 0, 0
 	for _, m := range g.Configured() {
-		if s.Health.DiskFull(m.Node) {
+		if ends[m.Node][noGroup].Full || isFull(m.Node) {
 			full++
-		} else if s.Peers.Hears(m.Node) {
+		} else if hears(m.Node) {
 			able++
 		}
 	}

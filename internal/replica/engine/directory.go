@@ -64,8 +64,9 @@ type LogEnd struct {
 	DurableTerm uint64         `msgpack:"t,omitempty"`
 	Member      ident.MemberID `msgpack:"m,omitempty"`
 	Tail        bool           `msgpack:"a,omitempty"` // the member is unloaded, and its snapshot lacks the last entries
-	// Boot is for the caller, which may add an entry that identifies the process.
+	// Boot and Full are for the caller, which may add an entry about the process and its disk.
 	Boot uint64 `msgpack:"b,omitempty"`
+	Full bool   `msgpack:"f,omitempty"`
 }
 
 // LogEnds returns how far the log of each member of this node goes. It wakes no group. A member that is still being loaded, is held, or has
