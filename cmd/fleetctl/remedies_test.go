@@ -113,11 +113,15 @@ var scenarios = map[string]scenario{
 		if out := c.ctl("effect", "cancel", "a", "-y"); !strings.Contains(out, "canceled 1 effect") {
 			c.t.Errorf("cancel: %s", out)
 		}
-		if out := c.ctl("effect", "ls"); strings.Count(out, "planted") != 2 {
-			c.t.Errorf("ls: %s", out)
-		}
+		var remedy string
+		c.eventually("the other two are listed", func() bool { // a new leader counts the failures from zero
+			c.ctl("effect", "retry")
+			remedy = c.remedy("effect_failing", "")
+			return remedy != "" && strings.Count(c.ctl("effect", "ls"), "planted") == 2
+		})
 		c.faults.Store(0)
-		c.follow("effect_failing", "")
+		c.runAll(remedy)
+		c.awaitGone("effect_failing", "")
 	}},
 	"members differ": {[]string{"dividedProblem: group rm", "dividedProblem: group add"}, 3, func(c *clinic) {
 		c.ctl("group", "add", "g", "--type", "faulty")
