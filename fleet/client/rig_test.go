@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -115,14 +116,18 @@ func errorOf[T any](_ T, err error) error { return err }
 // awaitBalance returns when a wallet has a balance.
 func awaitBalance(t *testing.T, c group.Caller, name string, want int) {
 	t.Helper()
-	for got, err := range balance.Watch(t.Context(), c, name) {
+	ctx, cancel := context.WithTimeout(t.Context(), patient)
+	defer cancel()
+	for got, err := range balance.Watch(ctx, c, name) {
 		if err != nil {
-			t.Fatal(err)
-		}
-		if got == want {
+			t.Error(err)
+			break
+		} else if got == want {
 			return
 		}
 	}
+	got, err := balance.Call(t.Context(), c, name)
+	t.Fatalf("the watch has not seen a balance of %d; a query gives %d, %v", want, got, err)
 }
 
 // proxy stands between a client and a node.
