@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"slices"
+	"testing/synctest"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
@@ -29,8 +30,10 @@ func (p lossyPoster) Post(ctx context.Context, to coordinator.Address, requests 
 	return p.Poster.Post(ctx, to, requests...)
 }
 
-// WrapErrands lets a function make each request of the courier, which then has no deadline. Call it while the courier has nothing to do.
+// WrapErrands lets a function make each request of the courier, which then has no deadline.
+// Call it in virtual time.
 func (n *Node) WrapErrands(wrap func(r protocol.Request, post func())) {
+	synctest.Wait() // the courier may still be resolving the last transaction
 	n.courier.Poster = wrappedPoster{n.poster, wrap}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
@@ -124,6 +125,7 @@ func holdPrepare(t *testing.T, n *fleet.Node, name string, ordered bool) (held <
 	reached, left := make(chan struct{}), make(chan struct{})
 	reach, leave := sync.OnceFunc(func() { close(reached) }), sync.OnceFunc(func() { close(left) })
 	t.Cleanup(leave)
+	synctest.Wait() // the courier may still be resolving the last transaction
 	if ordered {
 		lockInOrder(n)
 	}
