@@ -22,7 +22,7 @@ func noise(seed byte, n int) []byte {
 func TestPropertySmallChangesMakeSmallDeltas(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		base := noise(rapid.Byte().Draw(t, "seed"), rapid.IntRange(0, 100_000).Draw(t, "size"))
-		target, most := bytes.Clone(base), 20
+		target, most := bytes.Clone(base), 5+block // a base that is shorter than a block is not referred to
 		for range rapid.IntRange(0, 5).Draw(t, "changes") {
 			from := rapid.IntRange(0, len(target)).Draw(t, "from")
 			added := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "added")
