@@ -108,12 +108,14 @@ func (f *fleetRun) awaitNoProblems() (err error) {
 }
 
 // networkProbation returns how much longer any node is kept from leading because of links that work again.
+// A node names only the last cause, which is its CPU if it was paused while its links were bad.
 func (f *fleetRun) networkProbation() (left time.Duration) {
 	for _, n := range f.nodes {
 		if n.host == nil {
 			continue
 		}
-		if s := n.host.Health.Slowness(); s.Cause == liveness.SlowNetwork {
+		s := n.host.Health.Slowness()
+		if s.Cause == liveness.SlowNetwork || s.Cause == liveness.SlowCPU && n.pausedUntil != 0 {
 			left = max(left, s.WellIn)
 		}
 	}

@@ -211,16 +211,21 @@ func (r *outageRun) endure(grace, lasts time.Duration, fault func()) {
 			r.checkLeaders(misplaced, every, reigns)
 		}
 	}
-	moved := 0
+	moved, rebalanced := 0, 0
 	for _, name := range slices.Sorted(maps.Keys(reigns)) {
 		// After its first leader, a group may elect one at the other end of the link, and then moves once.
 		most := 3
 		if r.hasMoved(name) {
 			most, moved = most+2, moved+1
 		}
-		if len(reigns[name]) > most && (name == catalog.GroupName || r.canHaveLeader(name)) {
+		if len(reigns[name]) > most && r.onlyFollowsThePlanner(reigns[name]) {
+			rebalanced++
+		} else if len(reigns[name]) > most && (name == catalog.GroupName || r.canHaveLeader(name)) {
 			r.t.Errorf("the leadership of %s flaps: %+v", name, reigns[name])
 		}
+	}
+	if rebalanced > 2 {
+		r.t.Errorf("the planner has changed the leaders of %d groups again and again", rebalanced)
 	}
 	if moved > len(r.firstNodes)/5 {
 		r.t.Errorf("the members of %d of %d groups have moved, although all nodes run", moved, len(r.firstNodes))
@@ -243,16 +248,28 @@ func (r *outageRun) hasMoved(name string) bool {
 
 // A reign is a term with a leader.
 type reign struct {
-	term   uint64
-	node   uint64
-	second float64
+	term      uint64
+	node      uint64
+	second    float64
+	preferred bool // by the catalog, when the term began
+}
+
+// onlyFollowsThePlanner reports whether a group's changes of leader have nothing to do with the broken link. The
+// planner keeps balancing leaders, because the callers keep adding objects.
+func (r *outageRun) onlyFollowsThePlanner(reigns []reign) bool {
+	return !slices.ContainsFunc(reigns, func(x reign) bool {
+		isCut := func(n *node) bool { return r.broken[[2]ident.NodeID{ident.NodeID(x.node), n.id}] }
+		return !x.preferred || slices.ContainsFunc(r.nodes, isCut)
+	})
 }
 
 func (r *outageRun) noteReigns(reigns map[string][]reign) {
 	for _, n := range r.nodes {
 		for _, info := range r.led(n) {
 			if known := reigns[info.Name]; len(known) == 0 || known[len(known)-1].term < info.Term {
-				reigns[info.Name] = append(known, reign{info.Term, uint64(n.id), time.Duration(r.now).Seconds()})
+				g, ok := r.catalog.machine.Group(info.Name)
+				preferred := ok && g.Preferred == n.id
+				reigns[info.Name] = append(known, reign{info.Term, uint64(n.id), time.Duration(r.now).Seconds(), preferred})
 			}
 		}
 	}
