@@ -84,6 +84,7 @@ func TestAScheduleRepeatsADisturbedBackupAndReportsAnUnconfirmedOne(t *testing.T
 			defer cancel()
 			go s.Run(ctx)
 			time.Sleep(time.Second)
+			synctest.Wait()
 			files, err := os.ReadDir(s.Dir)
 			if err != nil || len(files) != 1 || strings.Contains(files[0].Name(), "incomplete") == complete {
 				t.Errorf("the files are %v, %v", files, err)
@@ -114,6 +115,7 @@ func TestAScheduleKeepsADisturbedBackupUntilItHasABetterOne(t *testing.T) {
 			defer cancel()
 			go s.Run(ctx)
 			time.Sleep(time.Second)
+			synctest.Wait()
 			files, err := os.ReadDir(s.Dir)
 			if err != nil || attempts != 2 || len(files) != 1 || !strings.HasSuffix(files[0].Name(), ".incomplete.backup") {
 				t.Errorf("%s: after %d attempts, the files are %v, %v", name, attempts, files, err)
