@@ -228,6 +228,11 @@ func (m *model) watches(now time.Duration, n Name) {
 
 // watched checks what a watcher gets.
 func (m *model) watched(now time.Duration, n Name, sight Outcome) {
+	if sight == noGroup { // the watch is over, and a restore does not bring it back
+		for _, w := range m.saved {
+			w.groups[n].watcher = watcher{}
+		}
+	}
 	instead, explained := m.keep(now, func(w *world) (bool, string) {
 		at := &w.groups[n].watcher
 		if sight == unfit {
