@@ -96,7 +96,7 @@ func (n *Node) health(allowDrain bool) error {
 	if n.host.Maintenance.FilesRemoved() {
 		return fmt.Errorf("fleet: files in the data directory of node %s were deleted; keep it running, and see fleetctl doctor", n.cfg.Name)
 	}
-	c := n.catalog.Load()
+	c := n.catalog.View()
 	if c == nil {
 		if n.onlyCalls() && len(n.peers.Active()) > 0 {
 			return nil
@@ -120,8 +120,7 @@ func (n *Node) health(allowDrain bool) error {
 // onlyCalls reports whether the node has found a fleet, and nobody has activated it, in this process or an earlier one.
 func (n *Node) onlyCalls() bool {
 	self := n.peers.Gossip.Self()
-	_, hosted := n.host.Directory.Info(n.catalog.Group())
-	return self.Fleet != 0 && self.Zone == "" && !hosted
+	return self.Fleet != 0 && self.Zone == "" && !n.bootstrap.WasActivated()
 }
 
 // Live returns an error if the process should be restarted.
@@ -185,7 +184,7 @@ const joinGrace = 2 * time.Second
 func (n adminNode) AwaitFleet(ctx context.Context) error {
 	for began := n.exec.Now(); ; {
 		changed, heard := n.catalog.Changed(), n.peers.Changed()
-		if n.catalog.Load() != nil || len(n.peers.Active()) > 0 {
+		if n.catalog.View() != nil || len(n.peers.Active()) > 0 {
 			return nil
 		}
 		if err := n.Err(); err != nil {

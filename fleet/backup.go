@@ -90,5 +90,5 @@ func (n *Node) ResumeEffects(ctx context.Context) error {
 
 // EffectsPaused is asked by the engine before it runs an effect.
 func (c hookCaller) EffectsPaused(g ident.GroupID, loaded bool) bool {
-	return control.EffectsPaused(c.node.catalog.Load(), g, loaded)
+	return control.EffectsPaused(c.node.catalog.View(), g, loaded)
 }

@@ -29,7 +29,7 @@ func (n *Node) Undrain(ctx context.Context, node string) error {
 
 // Drained reports whether a drain of [Node.Drain] holds for this node, by its own copy of the catalog.
 func (n *Node) Drained() bool {
-	c := n.catalog.Load()
+	c := n.catalog.View()
 	if c == nil {
 		return false
 	}

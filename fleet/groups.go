@@ -166,7 +166,7 @@ func (n *Node) Leader(ctx context.Context, name string) (NodeID, uint64, error) 
 //
 // With Leader, a service can send its client to the node that leads a group.
 func (n *Node) Labels(node NodeID) map[string]string {
-	c := n.catalog.Load()
+	c := n.catalog.View()
 	if c == nil {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/contents"
@@ -24,6 +25,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/feed"
 	"github.com/raftfleet/raftfleet/internal/cluster/homes"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
@@ -82,6 +84,8 @@ type Node struct {
 	scrubber     *scrub.Scrubber
 	eraser       *erase.Eraser
 	bootstrap    *bootstrap.Bootstrap
+	feed         *feed.Feed
+	routes       *cache.Table
 	inspector    *diagnostics.Inspector
 	questions    api.Answers // the functions that answer each question
 	router       *router.Router

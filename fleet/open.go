@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/group"
@@ -17,8 +19,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/feed"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
+	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/node/certificates"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/node/machine"
@@ -64,6 +68,8 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	parts = parts.Or(machine.Parts(cfg.machine(), n.readingLog(ctx)))
 	n.exec, n.rand = scheduler.NewScope(parts.Exec), parts.Rand
 	n.outcomes = &metrics.Outcomes{Tally: failurerate.Tally{Now: n.exec.Monotonic}, Exec: n.exec, Catalog: n.catalog, Metrics: n.metrics}
+	n.routes = cmp.Or(parts.Routes, cache.New())
+	n.outcomes.Routes = n.routes
 	n.refusals.Observe = n.outcomes.CountRefusal
 	n.events, n.elections = events.New(parts.Exec.Now), events.New(parts.Exec.Now)
 	defer func() {
@@ -103,12 +109,13 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.boot = parts.ID()
 	n.peers = peers.New(n.id, n.catalog, n.exec)
 
+	n.feed = &feed.Feed{ID: n.id, Exec: n.exec, Log: n.log, Store: n.store, Catalog: n.catalog}
 	n.bootstrap = &bootstrap.Bootstrap{
 		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, Founders: cfg.Founders, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
 		Rand: n.rand, NewID: parts.ID, Log: n.log, Exec: n.exec, Store: n.store, Wal: n.wal, Peers: n.peers, Catalog: n.catalog, Events: n.events,
 		Advertise: func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin()) }, ExplainUnreached: n.inspector.ExplainUnreached,
 		Voter: bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet,
-		FleetName: cfg.FleetName,
+		FleetName: cfg.FleetName, Feed: n.feed, Holders: cmp.Or(parts.Holders, feed.MaxHolders),
 	}
 	if err := n.bootstrap.OpenName(); err != nil {
 		return nil, err
@@ -117,6 +124,9 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		return nil, err
 	}
 	if err := n.bootstrap.RecordStart(ctx); err != nil {
+		return nil, err
+	}
+	if err := n.openFeed(); err != nil {
 		return nil, err
 	}
 	if err := n.openWire(parts.Wire); err != nil {
@@ -148,11 +158,27 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.exec.Background(n.bootstrap.FollowGossip)
 	n.exec.Background(n.bootstrap.KeepAddresses)
 	n.exec.Background(n.bootstrap.ReturnWhenGivenUp)
+	n.exec.Background(n.feed.Run)
+	n.exec.Background(n.bootstrap.KeepRole)
 	n.reconciler.Start()
 	n.exec.Background(n.bootstrap.KeepStarts)
 	n.exec.Background(n.bootstrap.KeepBuild)
 	n.exec.Background(n.bootstrap.ShareRefusals)
 	return n, ctx.Err()
+}
+
+func (n *Node) openFeed() error {
+	if err := n.feed.Open(n.bootstrap.Restored != ""); err != nil || !n.feed.Unchecked() {
+		return err
+	}
+	return n.store.Put(reconcile.ReconciledKey, nil) // like the head, it may be ahead of the restored catalog
+}
+
+func (n *Node) memberChanged(i engine.Info) {
+	n.reconciler.MemberChanged(i)
+	if i.Group.IsCatalog() {
+		n.feed.StandingChanged.Raise()
+	}
 }
 
 func (n *Node) openWire(open func(wire.Config) (rpc.Wire, error)) error {
@@ -185,11 +211,11 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 	}
 	n.host, err = parts.Host(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire.Wire, Links: n.peers.Links, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
-		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
+		OnChange: n.memberChanged, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
 		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, Indexes: n.indexes, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.bootstrap.Guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, OnDirect: n.courier.Direct, Rows: n.rowOptions(parts),
-		OnRenewHold: n.courier.RenewHold,
-		Unreached:   func() (failed, lost []ident.NodeID) { return n.peers.Unreached(n.wire.Peers()) },
+		OnRenewHold: n.courier.RenewHold, Fleet: n.catalog,
+		Unreached: func() (failed, lost []ident.NodeID) { return n.peers.Unreached(n.wire.Peers()) },
 	})
 	if err != nil {
 		return err

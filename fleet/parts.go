@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/contents"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
@@ -45,8 +44,9 @@ func (n *Node) build(hasFolder bool) {
 		ID: n.id, Name: n.cfg.Name, Tracer: n.cfg.Tracer, Exec: n.exec, Rand: n.rand, Log: n.log,
 		Calls: &n.host.Calls, Directory: &n.host.Directory, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions,
 		Wire: n.wire, Client: n.client, Peers: n.peers, Catalog: n.catalog,
-		Timeout: n.cfg.CallTimeout, Table: cache.New(), Transactions: n.courier.Traces, Histories: undo.Declared(n.types),
-		Build: n.bootstrap.Build, OnConflict: n.metrics.CountConflict,
+		Timeout: n.cfg.CallTimeout, Table: n.routes, Transactions: n.courier.Traces,
+		Histories: undo.Declared(n.types),
+		Build:     n.bootstrap.Build, OnConflict: n.metrics.CountConflict,
 	}
 	n.members = &replicastatus.Members{
 		Snapshots: &n.host.Snapshots, Directory: &n.host.Directory,
@@ -72,6 +72,7 @@ func (n *Node) build(hasFolder bool) {
 		Client: n.client,
 		Peers:  n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Control: n.control, Events: n.events,
 		CallTimes: &n.metrics.Times, AllRecorded: n.bootstrap.AllRecorded, CatalogChanged: n.homes.Notice,
+		BeforeStart: n.feed.Save,
 	})
 	n.contents = &contents.Reader{Router: n.router, Client: n.client, States: n.control.States, Types: n.types}
 	n.scanner = &scan.Scanner{Exec: n.exec, Calls: &n.host.Calls, Router: n.router, Client: n.client, Types: n.types, Draw: n.bootstrap.NewID}
@@ -109,6 +110,10 @@ func (n *Node) build(hasFolder bool) {
 func (n *Node) tie() {
 	// A call may have to create its group, which takes calls of the catalog.
 	n.router.Groups = n.control.Groups
+	// The stored head is read before the host starts, and the router reaches the table through the feed.
+	n.feed.Directory, n.feed.Versions, n.feed.Router = &n.host.Directory, &n.host.Versions, n.router
+	n.router.Feed, n.router.Role = n.feed, n.bootstrap
+
 	// The reconciler asks members for their status, which includes its next step.
 	n.members.NextStep = n.reconciler.DescribeStep
 	// The bootstrap decides the identity with which the wire opens, and later joins the fleet through it.
@@ -147,9 +152,9 @@ func (n *Node) tie() {
 
 // runBackups makes the regular backups, once the node is in a fleet.
 func (n *Node) runBackups(ctx context.Context) {
-	for n.catalog.Load() == nil {
+	for n.catalog.View() == nil {
 		changed := n.catalog.Changed()
-		if n.catalog.Load() == nil && n.exec.Await(ctx, 0, changed) != nil {
+		if n.catalog.View() == nil && n.exec.Await(ctx, 0, changed) != nil {
 			return
 		}
 	}

@@ -54,21 +54,26 @@ func (n *Node) CatalogRecovery(ctx context.Context) (view.CatalogRecovery, error
 // added last are not lost if one of their nodes is there or returns: the new catalog adopts them. Nodes that return later, also
 // former voters, follow the new catalog. confirm must be "catalog".
 //
+// In a fleet of more than nine nodes, only nine have a copy. If all of them are lost, confirm with "without-copy". The
+// list of groups is then rebuilt from their replicas, which loses unused groups and the placement labels of the others.
+//
 // RecoverCatalog returns ErrRefused if a majority of the voters is there, if the catalog has a leader, if another recovery is under way,
 // or if a node is alive but does not say what it has. With ignoreSilent, it ignores such nodes, and what only they know is lost. If it fails, nothing changes.
 func (n *Node) RecoverCatalog(ctx context.Context, confirm string, ignoreSilent bool) error {
-	if confirm != catalog.GroupName {
+	withoutCopy := confirm == control.WithoutCopy
+	if confirm != catalog.GroupName && !withoutCopy {
 		return fmt.Errorf("fleet: the last changes of the fleet may be lost: confirm with %q, not %q: %w", catalog.GroupName, confirm, ErrRefused)
 	}
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()
 	before := n.catalog.Group()
-	if err := n.control.CatalogRecovery.RecoverCatalog(ctx, control.CatalogRecoverRequest{Through: n.cfg.Name, IgnoreSilent: ignoreSilent}); err != nil {
+	request := control.CatalogRecoverRequest{Through: n.cfg.Name, IgnoreSilent: ignoreSilent, WithoutCopy: withoutCopy}
+	if err := n.control.CatalogRecovery.RecoverCatalog(ctx, request); err != nil {
 		return fmt.Errorf("fleet: %w", err)
 	}
 	for {
 		changed := n.catalog.Changed()
-		if c := n.catalog.Load(); c != nil && c.ID() > before {
+		if c := n.catalog.View(); c != nil && c.ID() > before {
 			return nil
 		}
 		if err := n.exec.Await(ctx, 0, changed); err != nil {

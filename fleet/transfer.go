@@ -17,7 +17,7 @@ func (n *Node) TransferLeader(ctx context.Context, name, to string) error {
 
 // findNode finds a node by its name or id.
 func (n *Node) findNode(ctx context.Context, node string) (NodeID, error) {
-	if c := n.catalog.Load(); c != nil {
+	if c := n.catalog.View(); c != nil {
 		found, err := c.FindNode(node)
 		return found.ID, err
 	}

@@ -17,7 +17,7 @@ const catalogName = "catalog"
 
 func newCatalogRecover(a *app) *cobra.Command {
 	var confirm string
-	var dry, ignoreSilent bool
+	var dry, ignoreSilent, withoutCopy bool
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Replace the catalog after a majority of its voters is permanently lost",
@@ -48,19 +48,28 @@ func newCatalogRecover(a *app) *cobra.Command {
 				if err := a.printRecovery(&plan); err != nil || dry {
 					return err
 				}
-				if plan.Refused != "" && !ignoreSilent {
+				if plan.Refused != "" && !ignoreSilent && !withoutCopy {
 					return failure(plan.Refused, "", httpapi.KindRefused)
 				}
 				what := "The catalog will be replaced by the newest copy above; changes that no listed node has are lost."
+				if withoutCopy && plan.Node == "" {
+					what = "The catalog will be rebuilt from the replicas; unused groups and placement labels are lost."
+				}
 				if err := a.proceedByName(ctx, "--confirm "+catalogName, what, catalogName); err != nil {
 					return err
 				}
 			}
-			return a.change(ctx, sending(httpapi.RecoverCatalog, "", httpapi.RecoverCatalogBody{Confirm: catalogName, IgnoreSilent: ignoreSilent}),
+			body := httpapi.RecoverCatalogBody{Confirm: catalogName, IgnoreSilent: ignoreSilent}
+			if withoutCopy {
+				body.Confirm = "without-copy"
+			}
+			return a.change(ctx, sending(httpapi.RecoverCatalog, "", body),
 				map[string]any{"done": "recover", "group": catalogName}, "the catalog is recovered; see fleetctl doctor for groups that lost their majority too")
 		},
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what each node reports and what would be done, without changing anything")
+	cmd.Flags().BoolVar(&withoutCopy, "without-copy", false,
+		"if no copy is left, rebuild the catalog from the replicas; unused groups and placement labels are lost")
 	cmd.Flags().BoolVar(&ignoreSilent, "lose-changes-of-silent-nodes", false, "continue even if a live node does not report its copy; changes that only this node has are lost")
 	cmd.Flags().StringVar(&confirm, "confirm", "", "pass the word catalog to skip the confirmation prompt")
 	return cmd

@@ -1,6 +1,7 @@
 package diagnostics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -80,13 +82,16 @@ func (in *Inspector) checkCaughtUp(ctx context.Context, p *catchUp) error {
 	}
 	ctx, cancel := in.Exec.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	c, err := in.Router.CurrentCatalog(ctx)
+	c, err := in.Router.CurrentView(ctx)
 	if err != nil {
 		return errors.New("its copy of the catalog may be out of date")
 	}
-	me, _ := c.Node(in.ID)
-	if err := in.checkMembership(ctx, c, &me); err != nil {
-		return err
+	if slices.ContainsFunc(c.Nodes(), func(n catalog.Node) bool { return in.Peers.Starting(&n) }) {
+		return errors.New("it has not heard from all nodes yet")
+	}
+	request := rpc.EncodeRequest(rpc.OpNeeded, in.ID)
+	if why, err := rpc.Decoded[string](in.Router.AtCatalog(ctx, request, true, rpc.AskTimeout)); err != nil || why != "" {
+		return cmp.Or(err, errors.New(why))
 	}
 	table := in.leaders(ctx)
 	lags, silent := in.askLagging(ctx, in.ID, catchUpTimeout)
@@ -107,14 +112,24 @@ func (in *Inspector) checkCaughtUp(ctx context.Context, p *catchUp) error {
 	return nil
 }
 
-// checkMembership returns an error while the fleet lacks redundancy that this node is about to provide.
+// ServeNeeded answers rpc.OpNeeded with the error of checkMembership, or with "".
+func (in *Inspector) ServeNeeded(ctx context.Context, id ident.NodeID) (string, error) {
+	c, err := in.Router.CurrentCatalog(ctx)
+	if err != nil {
+		return "", err
+	}
+	node, _ := c.Node(id)
+	if err := in.checkMembership(ctx, c, &node); err != nil {
+		return err.Error(), nil
+	}
+	return "", nil
+}
+
+// checkMembership returns an error while the fleet lacks redundancy that a node is about to provide.
 func (in *Inspector) checkMembership(ctx context.Context, c *catalog.Machine, me *catalog.Node) error {
 	active := 0
 	for _, node := range c.Nodes() {
-		switch {
-		case in.Peers.Starting(&node):
-			return errors.New("it has not heard from all nodes yet")
-		case in.Peers.Hears(node.ID) && node.State == placement.Active:
+		if in.Peers.Hears(node.ID) && node.State == placement.Active {
 			active++
 		}
 	}
@@ -174,7 +189,7 @@ func awaitingMember(c *catalog.Machine, node *catalog.Node) (groups int) {
 // out those that have no majority even with that member, because they would block every deploy, including their own
 // fix.
 func lateGroups(
-	c *catalog.Machine, node ident.NodeID, table leaderTable, lags map[ident.GroupID]lagging,
+	c catalog.View, node ident.NodeID, table leaderTable, lags map[ident.GroupID]lagging,
 	hears func(ident.NodeID) bool,
 ) map[ident.GroupID]bool {
 	late := make(map[ident.GroupID]bool)

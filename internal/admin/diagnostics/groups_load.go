@@ -21,7 +21,7 @@ type loadFilter struct {
 	On           ident.NodeID
 }
 
-func (f *loadFilter) matches(c *catalog.Machine, id ident.GroupID) bool {
+func (f *loadFilter) matches(c catalog.View, id ident.GroupID) bool {
 	g, ok := c.GroupByID(id)
 	return ok && f.selects(g)
 }
@@ -39,7 +39,7 @@ func (in *Inspector) loadsHere(r Busiest) []traffic.GroupLoad {
 	if len(r.List.Groups) > 0 {
 		return in.Reports.LoadsOf(r.List.Groups)
 	}
-	c := in.Catalog.Load()
+	c := in.Catalog.View()
 	return in.Reports.Busiest(r.Order, listLimit(r.Limit), func(id ident.GroupID) bool { return c != nil && r.List.matches(c, id) }).Groups
 }
 

@@ -6,10 +6,12 @@
 package diagnostics
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
@@ -98,7 +100,7 @@ type Inspector struct {
 
 // names returns the names of all nodes, or nil if this node has no copy of the catalog.
 func (in *Inspector) names() catalog.Names {
-	if c := in.Catalog.Load(); c != nil {
+	if c := in.Catalog.View(); c != nil {
 		return catalog.NamesOf(c.Nodes())
 	}
 	return nil
@@ -168,6 +170,8 @@ func fromCatalog[T any](in *Inspector, a api.Answers, q api.Of[T], here answer[T
 type Request struct {
 	Question string
 	About    api.About
+	Within   time.Duration `msgpack:",omitempty"` // how long the sender waits; 0 for rpc.ServeTimeout
+	Entering ident.NodeID  `msgpack:",omitempty"` // the sender, if it has not entered the fleet since it started
 }
 
 // ask answers a question here or, on a node without a copy of the catalog, through a node that has one.
@@ -177,5 +181,21 @@ func ask[T any](ctx context.Context, in *Inspector, q api.Of[T], about api.About
 	if c := in.Catalog.Load(); c != nil {
 		return here(ctx, c, about)
 	}
-	return rpc.Decoded[T](in.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpQuestion, Request{string(q), about}), true, rpc.AskTimeout))
+	r, timeout := Request{Question: string(q), About: about}, rpc.AskTimeout
+	if deadline, _ := ctx.Deadline(); in.Catalog.Subscribes() { // heartbeats tell it when the holder has stopped
+		timeout = deadline.Sub(in.Exec.Now())
+		r.Within = timeout + time.Second
+		if !in.Bootstrap.Entered() {
+			r.Entering = in.ID
+		}
+	}
+	return rpc.Decoded[T](in.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpQuestion, r), true, timeout))
+}
+
+type enteringKey struct{}
+
+// Context returns the context in which a holder answers the request.
+func (r *Request) Context(ctx context.Context, x scheduler.Exec) (context.Context, context.CancelFunc) {
+	ctx, cancel := scheduler.WithTimeout(ctx, x, cmp.Or(r.Within, rpc.ServeTimeout))
+	return context.WithValue(ctx, enteringKey{}, r.Entering), cancel
 }

@@ -50,7 +50,7 @@ func stateOf(l links.Link) string {
 
 // PeerZones returns the links of this node by the zones of their peers, in the order of the zones.
 func (in *Inspector) PeerZones() (out []PeerZone) {
-	c := in.Catalog.Load()
+	c := in.Catalog.View()
 	if c == nil {
 		return nil
 	}

@@ -45,7 +45,7 @@ func (in *Inspector) nodeDetail(ctx context.Context, c *catalog.Machine, about a
 	if err != nil {
 		return view.NodeDetail{}, err
 	}
-	entering := found.ID == in.ID && !in.Bootstrap.Entered()
+	entering := found.ID == in.ID && !in.Bootstrap.Entered() || ctx.Value(enteringKey{}) == found.ID
 	table, late := in.leaders(ctx), in.lagging(ctx, found.ID)
 	d := view.NodeDetail{Node: in.viewNode(found, catalog.NamesOf(c.Nodes()), c.Members()[found.ID], table), NotReady: []view.NotReady{}, Problems: append([]view.Problem{}, table.problems[found.ID]...)}
 	if found.Build != nil {

@@ -69,11 +69,11 @@ func linkProblem(zones pair[string], links []pair[ident.NodeID], faulty faultyLi
 // catalogLeader returns the leader of the catalog as far as this node's member knows it, or 0. A member that does not vote starts no election,
 // so it would name a leader that is long gone.
 func (in *Inspector) catalogLeader() ident.NodeID {
-	info, _ := in.Directory.Info(in.Catalog.Group())
-	if l, _ := in.Health.Links().To(info.Leader); l.Silent && !in.Peers.Hears(info.Leader) {
+	leader := in.Router.CatalogLeader()
+	if l, _ := in.Health.Links().To(leader); l.Silent && !in.Peers.Hears(leader) {
 		return 0
 	}
-	return info.Leader
+	return leader
 }
 
 // ReachesCatalog reports whether this node knows a leader of the catalog. It need not know one if the leader may be a voter behind a broken link, and it

@@ -3,14 +3,18 @@ package diagnostics
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -28,6 +32,9 @@ func (in *Inspector) status(ctx context.Context, about api.About) (view.Status, 
 		return view.Status{}, err
 	}
 	var last error
+	if in.Catalog.Subscribes() {
+		return in.statusOfSubscriber(ctx, about)
+	}
 	if len(in.Peers.Active()) > 0 {
 		asking, cancel := in.Exec.WithTimeout(ctx, statusAskTimeout)
 		defer cancel()
@@ -40,10 +47,49 @@ func (in *Inspector) status(ctx context.Context, about api.About) (view.Status, 
 	return in.statusAlone(last), nil
 }
 
+const noHolderAnswers = "no node with a copy of the catalog answers"
+
+// statusOfSubscriber returns a holder's status. If none answers, the status has no nodes, and its problems say why.
+func (in *Inspector) statusOfSubscriber(ctx context.Context, about api.About) (view.Status, error) {
+	asking, cancel := scheduler.WithCancel(ctx, in.Exec)
+	defer cancel()
+	defer in.Exec.AfterFunc(statusAskTimeout, func() {
+		if len(in.Router.Holders()) == 0 {
+			cancel()
+		}
+	})()
+	s, err := ask(asking, in, api.Status, about, in.statusHere)
+	v := in.Catalog.View()
+	if err == nil || ctx.Err() != nil || asking.Err() == nil || v == nil {
+		s.Node = in.name()
+		return s, err
+	}
+	ns, standing := v.Names(), in.Catalog.Standing()
+	var holders []ident.NodeID
+	for _, node := range v.Nodes() {
+		if node.HoldsTable() {
+			holders = append(holders, node.ID)
+		}
+	}
+	problems := slices.Insert(in.OwnProblems(), 0, view.Problem{
+		Kind: "catalog_no_leader", Thing: catalog.GroupName,
+		Reason: noHolderAnswers + ", so this node cannot list or count nodes and groups",
+		Remedy: "bring back or reconnect " + strings.Join(ns.AllOf(holders), ", ") +
+			"; if they are lost for good, see fleetctl catalog recover --dry-run",
+	})
+	return view.Status{
+		FleetID: in.Store.Identity().Fleet, FleetName: in.Bootstrap.NameOfFleet(), Node: in.name(), Nodes: []view.Node{},
+		ClusterVersion: int(standing.Rules), Catalog: view.Catalog{Voters: ns.AllOf(standing.Voters)},
+		Problems: in.withIsolation(problems, standing.Voters, ns, leaderTable{}),
+	}, nil
+}
+
 func (in *Inspector) nodes(ctx context.Context, about api.About) ([]view.Node, error) {
 	s, err := in.status(ctx, about)
 	if err == nil && s.Joining != nil {
 		_, err = in.Joining(nil)
+	} else if err == nil && len(s.Nodes) == 0 && in.Catalog.Subscribes() {
+		err = fmt.Errorf("%s: %w", noHolderAnswers, rpc.ErrNobodyToAsk)
 	}
 	return s.Nodes, err
 }
@@ -88,6 +134,9 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 
 // catalogVoters returns the nodes that vote in the catalog, and those that the fleet needs. These are the former voters until a change is complete.
 func (in *Inspector) catalogVoters(ctx context.Context) (voters, needed []ident.NodeID) {
+	if s := in.Catalog.Standing(); s.Voters != nil {
+		return s.Voters, s.Voters
+	}
 	st, err := in.Directory.Status(ctx, in.Catalog.Group())
 	if err != nil {
 		return nil, nil
@@ -101,6 +150,9 @@ func (in *Inspector) catalogVoters(ctx context.Context) (voters, needed []ident.
 
 // ReliesOnVoters reports whether this node has no vote in the catalog, and hears its leader.
 func (in *Inspector) ReliesOnVoters() bool {
+	if in.Catalog.Subscribes() {
+		return in.catalogLeader() != 0
+	}
 	info, _ := in.Directory.Info(in.Catalog.Group())
 	return in.Catalog.Current() != nil && info.Failed == nil && in.catalogLeader() != 0 &&
 		info.Config != nil && info.Config.IsLearner(consensus.MemberID(info.Member))

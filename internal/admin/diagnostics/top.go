@@ -64,7 +64,7 @@ func (in *Inspector) BusiestHere(r Busiest) Busy {
 
 // listsGroup reports whether users know a group by its name. One that has ended may keep its members for a while.
 func (in *Inspector) listsGroup(id ident.GroupID) bool {
-	c := in.Catalog.Load()
+	c := in.Catalog.View()
 	if c == nil {
 		return true
 	}

@@ -108,7 +108,7 @@ func (s *Server) showMetrics(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// fleetCollector shows the state of the whole fleet. Every node has all of it, so one node is enough.
+// fleetCollector shows the state of the whole fleet. Every node can report it, so one node is enough.
 type fleetCollector struct {
 	node    Node
 	status  *statusSource
@@ -175,7 +175,7 @@ func (c *fleetCollector) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	status, err := c.status.get()
-	joined := err == nil && status.Joining == nil // otherwise it does not know the groups
+	joined := err == nil && status.Joining == nil && len(status.Nodes) > 0 // otherwise it does not know the groups
 	gauge(upDesc, truth(joined))
 	kinds := make(map[string]int)
 	for _, p := range status.Problems {

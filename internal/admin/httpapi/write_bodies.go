@@ -129,7 +129,7 @@ func checkRecover(name string, b RecoverBody) error {
 }
 
 func checkRecoverCatalog(_ string, b RecoverCatalogBody) error {
-	if b.Confirm != "catalog" {
+	if b.Confirm != "catalog" && b.Confirm != "without-copy" {
 		return newError(KindRefused, `set confirm to "catalog" once you accept that the last changes of the fleet may be lost`, "recovering the catalog is not confirmed")
 	}
 	return nil

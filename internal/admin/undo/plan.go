@@ -65,7 +65,12 @@ func (u *Undoer) selected(ctx context.Context, c *catalog.Machine, r *catalog.Re
 
 // Plan returns what a rewind would do. It changes nothing.
 func (u *Undoer) Plan(ctx context.Context, o view.RewindOptions) (view.RewindPlan, error) {
-	c, err := u.catalog(ctx)
+	release, err := u.Router.Role.HoldTable(ctx)
+	if err != nil {
+		return view.RewindPlan{}, err
+	}
+	defer release()
+	c, err := u.table(ctx)
 	if err != nil {
 		return view.RewindPlan{}, err
 	}

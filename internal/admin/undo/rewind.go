@@ -54,7 +54,7 @@ var errSuperseded = errors.New("the rewind has gone on without this node")
 
 // advance carries out the present stage, and records what has come of it.
 func (u *Undoer) advance(ctx context.Context) error {
-	c, err := u.catalog(ctx)
+	c, err := u.table(ctx)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (u *Undoer) freeze(ctx context.Context, r *catalog.Rewind, all []*catalog.G
 	if err != nil {
 		return 0, err
 	}
-	c, err := u.catalog(ctx) // the plan must know the groups that were added meanwhile
+	c, err := u.table(ctx) // the plan must know the groups that were added meanwhile
 	if err != nil {
 		return 0, err
 	}

@@ -19,7 +19,7 @@ func (u *Undoer) freeSpace(ctx context.Context) {
 	asked := make(map[ident.GroupID]bool)
 	for {
 		changed, wait := u.Router.Catalog.Changed(), time.Duration(0)
-		if c := u.Router.Catalog.Load(); c != nil && len(c.Histories()) > 0 {
+		if c := u.Router.Catalog.View(); c != nil && len(c.Histories()) > 0 {
 			crowding := u.Maintenance.CrowdingGroups()
 			if changed, wait = nil, freePause; len(crowding) == 0 {
 				clear(asked)

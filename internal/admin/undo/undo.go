@@ -71,7 +71,7 @@ func (u *Undoer) Start() {
 func (u *Undoer) declare(ctx context.Context) {
 	for {
 		changed, wait := u.Router.Catalog.Changed(), time.Second
-		if c := u.Router.Catalog.Load(); c != nil && u.Router.Versions.FleetHas(feature.History) {
+		if c := u.Router.Catalog.View(); c != nil && u.Router.Versions.FleetHas(feature.History) {
 			if len(u.Router.UndeclaredHistories(c, true)) == 0 {
 				wait = 0
 			} else if c, err := u.catalog(ctx); err == nil {
@@ -90,9 +90,19 @@ func (u *Undoer) declare(ctx context.Context) {
 // declarePause limits how often declare looks at a busy catalog.
 const declarePause = 250 * time.Millisecond
 
-// catalog returns an up-to-date copy.
-func (u *Undoer) catalog(ctx context.Context) (c *catalog.Machine, err error) {
-	if u.Router.Catalog.Load() == nil {
+// table returns an up-to-date copy of the whole catalog. The node must lead the catalog, or have called HoldTable.
+func (u *Undoer) table(ctx context.Context) (*catalog.Machine, error) {
+	_, err := u.catalog(ctx)
+	c := u.Router.Catalog.Load()
+	if err == nil && c == nil {
+		err = router.ErrNoTable
+	}
+	return c, err
+}
+
+// catalog returns an up-to-date view.
+func (u *Undoer) catalog(ctx context.Context) (c catalog.View, err error) {
+	if u.Router.Catalog.View() == nil {
 		return nil, rpc.ErrNotActive
 	}
 	ctx, cancel := u.Router.WithTimeout(ctx)
@@ -155,7 +165,12 @@ func (u *Undoer) History(ctx context.Context, name string, f view.HistoryFilter,
 // Drop deletes the history of all objects with a prefix, and returns how many it has asked. They keep history from then on. It goes on after an object
 // has failed, and returns the first error.
 func (u *Undoer) Drop(ctx context.Context, prefix string) (int, error) {
-	c, err := u.catalog(ctx)
+	release, err := u.Router.Role.HoldTable(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer release()
+	c, err := u.table(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -188,7 +203,12 @@ func (u *Undoer) Drop(ctx context.Context, prefix string) (int, error) {
 
 // Begin starts a rewind, which then goes on by itself. by is the name of the caller's token.
 func (u *Undoer) Begin(ctx context.Context, o view.RewindOptions, by string) (view.Rewind, error) {
-	c, err := u.catalog(ctx)
+	release, err := u.Router.Role.HoldTable(ctx)
+	if err != nil {
+		return view.Rewind{}, err
+	}
+	defer release()
+	c, err := u.table(ctx)
 	if err != nil {
 		return view.Rewind{}, err
 	}

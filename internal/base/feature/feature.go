@@ -139,4 +139,6 @@ const (
 	TrackedKeys Feature = 7
 	// In a large fleet, two nodes without a vote in the catalog exchange heartbeats only if they share another group.
 	FewLinks Feature = 7
+	// In a large fleet, only a few nodes hold the table of groups, and the others follow a feed.
+	Subscribers Feature = 7
 )

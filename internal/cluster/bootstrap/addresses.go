@@ -41,7 +41,7 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 	members := make(roster)
 	for addr := b.Peers.Gossip.Addr(); ; {
 		heard, changed := b.Peers.Changed(), b.Catalog.Changed()
-		c := b.Catalog.Load()
+		c := b.Catalog.View()
 		var nodes []catalog.Node
 		if c != nil {
 			nodes = c.Nodes()
@@ -125,7 +125,7 @@ func (b *Bootstrap) addresses(nodes []catalog.Node, members roster, before []str
 
 // tellAddresses updates the addresses of this node in the catalog if they have changed. If that fails, it is tried
 // again with the next change.
-func (b *Bootstrap) tellAddresses(ctx context.Context, c *catalog.Machine) {
+func (b *Bootstrap) tellAddresses(ctx context.Context, c catalog.View) {
 	if c == nil {
 		return
 	}

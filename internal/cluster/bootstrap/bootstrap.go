@@ -23,6 +23,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/cluster/feed"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
@@ -75,6 +76,8 @@ type Bootstrap struct {
 	Catalog    *catalog.Local
 	Router     *router.Router
 	Events     *events.Log
+	Feed       *feed.Feed
+	Holders    int // how many nodes hold the table
 	// Advertise tells others this node's addresses, after they changed.
 	Advertise func() error
 	// ExplainUnreached adds to an error why other nodes cannot be connected to.
@@ -96,6 +99,7 @@ type Bootstrap struct {
 
 	skipsDNSWait atomic.Bool // the deadline of Activate leaves no time for listenForDNS
 
+	role         role
 	lastRestored string // the last Config.Restored of this folder
 
 	following  sync.Mutex // held to follow another catalog, and to start or delete copies; guards replaced
@@ -194,7 +198,7 @@ func (b *Bootstrap) confirmAmongAccepted(ctx context.Context) error {
 
 // listed returns this node as its copy of the catalog has it, or the zero value.
 func (b *Bootstrap) listed() (me catalog.Node) {
-	if c := b.Catalog.Current(); c != nil {
+	if c := b.Catalog.CurrentView(); c != nil {
 		me, _ = c.Node(b.ID)
 	}
 	return me
@@ -246,7 +250,7 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 	renew := b.needsNewMember(of)
 	b.enrolling.Store(true)
 	me, err := b.register(ctx, of, register)
-	if err == nil && renew && (!hosted || info.Member == me.Member) {
+	if err == nil && renew && !me.Subscribes && (!hosted || info.Member == me.Member) {
 		me, err = b.renewMember(ctx, of, register)
 	}
 	if b.Catalog.Group() != of {
@@ -255,7 +259,12 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 	if err != nil {
 		return err
 	}
-	if hosted && info.Member != me.Member {
+	if me.Subscribes || b.Feed.Unchecked() {
+		if err := b.subscribe(ctx, of); err != nil {
+			return err
+		}
+	}
+	if hosted && !me.Subscribes && info.Member != me.Member {
 		// The fleet declared this node dead and gave it another member. The old one cannot continue.
 		b.Catalog.Drop(of)
 		if err := b.Lifecycle.Destroy(of); err != nil {
@@ -263,7 +272,7 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 		}
 		hosted = false
 	}
-	if !hosted {
+	if !hosted && !me.Subscribes {
 		if err := b.hostCatalog(ctx, of, me.Member); err != nil {
 			return err
 		}
@@ -275,14 +284,16 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 		if b.Catalog.Group() != of {
 			return errReplaced
 		}
-		if info, _ := b.Directory.Info(of); b.isAhead(info) {
+		if info, _ := b.Directory.Info(of); b.isAhead(info) && !me.Subscribes {
 			if err := b.discardAhead(ctx, info); errors.Is(err, errNewerBackup) {
 				return err
 			} else if err == nil {
 				return info.Failed
 			}
-		} else if c := b.Catalog.Current(); c != nil {
-			if node, ok := c.Node(b.ID); ok && node.Member == me.Member && node.Zone == zone && !b.mustPublish(c) {
+		} else if c := b.Catalog.CurrentView(); c != nil {
+			node, ok := c.Node(b.ID)
+			registered := node.Member == me.Member || me.Subscribes && node.Member > me.Member // see SetRole
+			if ok && registered && node.Zone == zone && !b.mustPublish(c) {
 				drained := me.State == placement.Draining || me.State == placement.Inactive // only an operator's drain outlasts a registration
 				if drained || me.State == placement.Active && (node.State == placement.Active || node.Drained()) {
 					return errors.Join(b.Router.AwaitCopy(ctx), b.dropReplaced())
@@ -295,7 +306,8 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 				}
 			}
 		}
-		if info, _ := b.Directory.Info(of); damage.Is(info.Failed) || errors.Is(info.Failed, binfmt.ErrUnknownVersion) {
+		info, _ := b.Directory.Info(of)
+		if !me.Subscribes && (damage.Is(info.Failed) || errors.Is(info.Failed, binfmt.ErrUnknownVersion)) {
 			return info.Failed // the copy changes no more
 		}
 		if err := b.Exec.Await(ctx, damageCheck, changed); err != nil {
@@ -329,7 +341,7 @@ func (b *Bootstrap) hostCatalog(ctx context.Context, of ident.GroupID, member id
 		if b.Catalog.Group() != of {
 			return errReplaced
 		}
-		for _, id := range b.Peers.Active() {
+		for _, id := range b.Router.Holders() {
 			body, err := b.Client.Ask(ctx, id, rpc.EncodeRequest(rpc.OpEnter, enterRequest{b.ID}))
 			if err != nil {
 				last = err
@@ -411,7 +423,7 @@ func (b *Bootstrap) meetFleet() {
 
 // tellState copies the state of this node from the catalog into gossip.
 func (b *Bootstrap) tellState() {
-	c := b.Catalog.Load()
+	c := b.Catalog.View()
 	if c == nil {
 		return
 	}
@@ -435,3 +447,9 @@ func (b *Bootstrap) tellState() {
 }
 
 type enterRequest struct{ Node ident.NodeID }
+
+// WasActivated reports whether this process or an earlier one has given the node a part in the fleet.
+func (b *Bootstrap) WasActivated() bool {
+	_, hosted := b.Directory.Info(b.Catalog.Group())
+	return hosted || b.Catalog.Subscribes() || b.Feed.Unchecked()
+}

@@ -16,7 +16,7 @@ const publishRetry = time.Second
 func (b *Bootstrap) KeepBuild(ctx context.Context) {
 	for {
 		changed, wait := b.Catalog.Changed(), time.Duration(0)
-		switch c := b.Catalog.Current(); {
+		switch c := b.Catalog.CurrentView(); {
 		case c == nil:
 		case !b.takesBuilds(c):
 			wait = publishRetry
@@ -33,18 +33,18 @@ func (b *Bootstrap) KeepBuild(ctx context.Context) {
 }
 
 // takesBuilds reports whether the programs of all nodes know catalog.SetBuild. A recovered catalog begins with the first rules.
-func (b *Bootstrap) takesBuilds(c *catalog.Machine) bool {
+func (b *Bootstrap) takesBuilds(c catalog.View) bool {
 	return !c.Builds().Empty() || feature.Builds.In(feature.Version(b.Versions.RulesOf(c.ID())))
 }
 
 // mustPublish reports whether the catalog can take the build of this process, and lacks it.
-func (b *Bootstrap) mustPublish(c *catalog.Machine) bool {
+func (b *Bootstrap) mustPublish(c catalog.View) bool {
 	own, _ := b.Starts.Own()
 	me, listed := c.Node(b.ID)
 	return b.Build != nil && listed && me.Member != 0 && me.Start.Number <= own.Number && (me.Build == nil || me.Boot != b.Boot) && b.takesBuilds(c)
 }
 
-func (b *Bootstrap) publish(ctx context.Context, c *catalog.Machine) {
+func (b *Bootstrap) publish(ctx context.Context, c catalog.View) {
 	ctx, cancel := b.Exec.WithTimeout(ctx, rpc.ServeTimeout)
 	defer cancel()
 	own, _ := b.Starts.Own()

@@ -26,7 +26,7 @@ func (b *Bootstrap) isDamaged(of ident.GroupID) bool {
 // needsNewMember reports whether this node must not use its member of a catalog: it is damaged, or node.db may have lost its record.
 func (b *Bootstrap) needsNewMember(of ident.GroupID) bool {
 	_, hosted := b.Directory.Info(of)
-	return b.isDamaged(of) || !hosted && b.Lifecycle.Trust() == damage.TrustNone
+	return b.isDamaged(of) || !hosted && (b.Lifecycle.Trust() == damage.TrustNone || b.Feed.Unchecked())
 }
 
 // renewMember gives this registered node a new member of the catalog, and returns the node as it is then. Only a node that was

@@ -38,8 +38,7 @@ func (r roster) departed(id ident.NodeID) bool {
 
 // hearsCatalog reports whether this node's copy of the catalog has a leader, and so is kept up to date.
 func (b *Bootstrap) hearsCatalog() bool {
-	info, _ := b.Directory.Info(b.Catalog.Group())
-	return info.Leader != 0
+	return b.Router.CatalogLeader() != 0
 }
 
 // forgetDeparted makes gossip forget the lost nodes that do not belong to the fleet. It reports whether it must be

@@ -153,7 +153,7 @@ func leadsTo(seeds []gossip.Seed, members []gossip.Member, fleet ident.FleetID) 
 // and may return.
 func (b *Bootstrap) JoinListOutdated() bool {
 	self, seeds, members := b.Peers.Gossip.Self(), b.Peers.Gossip.Seeds(), b.Peers.Gossip.Members()
-	c := b.Catalog.Load()
+	c := b.Catalog.View()
 	if len(seeds) == 0 || c == nil || leadsTo(seeds, members, self.Fleet) {
 		return false
 	}

@@ -36,6 +36,12 @@ func (b *Bootstrap) ReturnWhenGivenUp(ctx context.Context) {
 			}
 		}
 		damaged := b.isDamaged(b.Catalog.Group())
+		if me := b.listed(); b.Catalog.Subscribes() && (me.Subscribes || !damaged) {
+			if b.Catalog.CurrentView() == nil || me.Member != 0 && me.State != placement.Joining {
+				continue // unlike a removed member, the feed tells when the node is given up
+			}
+			hosted, damaged = false, false
+		}
 		if hosted && !damaged && (info.Leader != 0 || info.Failed != nil) || !b.Entering.TryLock() {
 			continue // the node hears the leader or its member has failed, or Activate is running
 		}
@@ -83,7 +89,7 @@ func (b *Bootstrap) ServeGivenUp(id ident.NodeID) []byte {
 		return b.serveCatalogs()
 	}
 	answer := []byte{0}
-	if c := b.Catalog.Current(); c != nil {
+	if c := b.Catalog.CurrentView(); c != nil {
 		if node, listed := c.Node(id); !listed || node.State == placement.Dead || node.Member == 0 {
 			answer[0] = 1
 		}

@@ -63,7 +63,7 @@ func (b *Bootstrap) OpenStarts(last []ident.Start) (err error) {
 // (see Config.Restored) the starts from before do not count: it returns none until they are removed from this copy. The
 // copy may have them again for a moment after each later restart of this node, until it has this start of the node too.
 func (b *Bootstrap) registeredStart(id ident.NodeID) ident.Start {
-	c := b.Catalog.Load()
+	c := b.Catalog.View()
 	if c == nil {
 		return ident.Start{}
 	}
@@ -210,7 +210,7 @@ func (b *Bootstrap) saveRestored() error {
 // the fleet has forgotten.
 func (b *Bootstrap) KeepStarts(ctx context.Context) {
 	for b.Exec.Sleep(ctx, saveStarts) {
-		if c := b.Catalog.Load(); c != nil {
+		if c := b.Catalog.View(); c != nil {
 			b.Starts.Keep(func(id ident.NodeID) bool {
 				_, listed := c.Node(id)
 				_, heard := b.Peers.Gossip.Member(id)

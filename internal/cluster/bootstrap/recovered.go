@@ -76,7 +76,7 @@ func (b *Bootstrap) FollowCatalog(id ident.GroupID) error {
 func (b *Bootstrap) Superseded() *Superseded {
 	s := b.superseded.Load()
 	if s != nil && s.New.Recoveries() > s.Old.Recoveries() {
-		if c := b.Catalog.Load(); c == nil || c.ID() < s.New || c.Continues(s.Old) {
+		if c := b.Catalog.View(); c == nil || c.ID() < s.New || c.Continues(s.Old) {
 			return nil
 		}
 	}
@@ -150,12 +150,13 @@ func (b *Bootstrap) forgetReplaced() {
 func (b *Bootstrap) dropReplaced() error {
 	b.following.Lock()
 	defer b.following.Unlock()
-	if !b.replaced || b.Catalog.Current() == nil {
+	if !b.replaced || b.Catalog.CurrentView() == nil {
 		return nil
 	}
 	followed := b.Catalog.Group()
 	for _, info := range b.Directory.LoadedIf(isCatalog) {
 		if info.Group < followed {
+			b.Catalog.Drop(info.Group)
 			if err := b.Lifecycle.Destroy(info.Group); err != nil {
 				return err
 			}
@@ -178,7 +179,7 @@ func (b *Bootstrap) FollowNewest(ctx context.Context) {
 // handshake since. While this node knows a leader, it asks only nodes that get its heartbeats, to open no more links.
 func (b *Bootstrap) compareCatalogs(ctx context.Context) {
 	others := b.Peers.Active()
-	if info, _ := b.Directory.Info(b.Catalog.Group()); info.Leader != 0 && b.Peers.Hears(info.Leader) {
+	if leader := b.Router.CatalogLeader(); leader != 0 && b.Peers.Hears(leader) {
 		linked := slices.DeleteFunc(slices.Clone(others), func(id ident.NodeID) bool {
 			_, known := b.Peers.Links.View().To(id)
 			return !known

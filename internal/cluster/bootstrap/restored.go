@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,4 +83,33 @@ func membersDigest(c *catalog.Machine, node ident.NodeID) (sum uint64) {
 		}
 	}
 	return sum
+}
+
+// checkRestored returns errNewerBackup if a subscriber has a replica that the restored catalog has never given to it.
+func (b *Bootstrap) checkRestored(ctx context.Context) error {
+	hosted := slices.DeleteFunc(b.Directory.Hosted(), func(h engine.Hosted) bool { return h.Group.IsCatalog() })
+	slices.SortFunc(hosted, func(a, b engine.Hosted) int { return cmp.Compare(a.Group, b.Group) })
+	for some := range slices.Chunk(hosted, catalog.MaxAdded) {
+		var wanted catalog.Wanted
+		for _, h := range some {
+			wanted.IDs = append(wanted.IDs, h.Group)
+		}
+		records, err := b.Router.Records(ctx, wanted)
+		if err != nil {
+			return err
+		}
+		for _, h := range some {
+			g, exists := records.GroupByID(h.Group)
+			spec, readable := b.Directory.Spec(h.Group)
+			if h.Group >= records.NextGroup() || exists && readable && !wasGiven(g, &spec, b.ID) {
+				return errNewerBackup
+			}
+		}
+	}
+	return nil
+}
+
+func wasGiven(g *catalog.Group, s *engine.Spec, node ident.NodeID) bool {
+	own, _ := g.MemberOn(node)
+	return g.Created == s.Created && (own.ID == s.Member || g.Releases(s.Member) || g.Unconfirmed)
 }

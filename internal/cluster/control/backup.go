@@ -52,6 +52,11 @@ type backupRun struct {
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
 func (ctl *Backups) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (_ view.Backup, err error) {
+	release, err := ctl.Router.Role.HoldTable(ctx)
+	if err != nil {
+		return view.Backup{}, err
+	}
+	defer release()
 	b := &backupRun{id: id, options: o, to: w}
 	if o.Since != nil {
 		if b.on, b.base, err = backup.ReadBase(o.Since); err != nil {
@@ -298,7 +303,7 @@ func lastIndex(g *catalog.Group, ends logEnds) (last uint64) {
 
 // Fleet describes the fleet for the schedule, which runs only after the node has a catalog.
 func (ctl *Backups) Fleet() backup.Fleet {
-	c := ctl.Catalog.Load()
+	c := ctl.Catalog.View()
 	if c == nil {
 		return backup.Fleet{}
 	}

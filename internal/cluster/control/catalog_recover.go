@@ -37,6 +37,8 @@ type CatalogRecoverRequest struct {
 	Through string // the name of the node that the operator asked
 	// IgnoreSilent also recovers it if a node that gossip hears does not say what it has. What only that node has is lost.
 	IgnoreSilent bool
+	// WithoutCopy also recovers it if no copy is left, see catalog_recover_head.go.
+	WithoutCopy bool `msgpack:",omitempty"`
 	// Chosen is set when another node found that this one has the most complete copy.
 	Chosen bool
 }
@@ -44,7 +46,7 @@ type CatalogRecoverRequest struct {
 // RecoverCatalog recovers the catalog, on this node or on another one with a more complete copy.
 func (ctl *CatalogRecovery) RecoverCatalog(ctx context.Context, r CatalogRecoverRequest) error {
 	var found Replicas
-	from, of, err := ctl.catalogSurvivor(ctx, r.IgnoreSilent, &found)
+	from, of, err := ctl.catalogSurvivor(ctx, r, &found)
 	switch {
 	case err != nil:
 		return fmt.Errorf("recover the catalog: %w", err)
@@ -63,9 +65,12 @@ func (ctl *CatalogRecovery) PlanCatalogRecovery(ctx context.Context) (view.Catal
 	ns := ctl.nodeNames()
 	var v view.CatalogRecovery
 	var found Replicas
-	from, _, err := ctl.catalogSurvivor(ctx, false, &found)
+	from, _, err := ctl.catalogSurvivor(ctx, CatalogRecoverRequest{}, &found)
 	if err != nil {
 		v.Refused = strings.TrimSuffix(err.Error(), ": "+catalog.ErrRefused.Error())
+	} else if ctl.Catalog.Subscribes() && from.Node != ctl.ID { // only that node can list the groups
+		request := rpc.EncodeRequest(rpc.OpForward, Request{PlanRecovery: true})
+		return rpc.Decoded[view.CatalogRecovery](ctl.Client.AskFor(ctx, from.Node, request, rpc.ServeTimeout))
 	} else {
 		v.Node = ns.Of(from.Node)
 	}
@@ -74,6 +79,9 @@ func (ctl *CatalogRecovery) PlanCatalogRecovery(ctx context.Context) (view.Catal
 	answers := make(map[ident.NodeID]bool)
 	for _, r := range found {
 		answers[r.Node] = r.answered()
+		if r.State == Missing && ctl.subscribes(r.Node) {
+			continue
+		}
 		voter := slices.ContainsFunc(slices.Concat(newest.Voters, newest.Outgoing), func(m consensus.Member) bool { return ident.NodeID(m.Node) == r.Node })
 		v.Copies = append(v.Copies, view.CatalogCopy{Node: ns.Of(r.Node), State: states[r.State], Voter: voter, Term: r.Report.DurableTerm, Index: r.Report.Durable})
 	}
@@ -102,18 +110,29 @@ func (ctl *CatalogRecovery) PlanCatalogRecovery(ctx context.Context) (view.Catal
 const maxGroupsNamed = 100
 
 // catalogSurvivor asks all nodes for their copies of the catalog, and chooses the most complete one. found gets all answers.
-func (ctl *CatalogRecovery) catalogSurvivor(ctx context.Context, ignoreSilent bool, found *Replicas) (from Replica, of ident.GroupID, err error) {
+func (ctl *CatalogRecovery) catalogSurvivor(
+	ctx context.Context, asked CatalogRecoverRequest, found *Replicas,
+) (from Replica, of ident.GroupID, err error) {
 	ctl.follower.FollowNewest(ctx)
 	of = ctl.Catalog.Group()
 	// The member knows all others, also if this node has no copy yet: after a restart it may have to wait for a leader.
 	s, err := ctl.Directory.Status(ctx, of)
-	if err != nil {
+	v := ctl.Catalog.View()
+	subscribes := v != nil && v.Partial() && v.ID() == of
+	if err != nil && !subscribes {
 		return from, of, fmt.Errorf("node %s has no copy of the catalog, or waits for a new one: ask another node: %w", ctl.Name, catalog.ErrRefused)
 	}
 	nodes := ctl.Peers.Active()
 	for _, m := range s.Core.Config.All() {
 		if id := ident.NodeID(m.Node); !slices.Contains(nodes, id) {
 			nodes = append(nodes, id)
+		}
+	}
+	if subscribes {
+		for _, n := range v.Nodes() {
+			if n.HoldsTable() && !slices.Contains(nodes, n.ID) {
+				nodes = append(nodes, n.ID)
+			}
 		}
 	}
 	all := ctl.replicasOn(ctx, of, nodes, func(catalog.Member) bool { return true })
@@ -124,12 +143,16 @@ func (ctl *CatalogRecovery) catalogSurvivor(ctx context.Context, ignoreSilent bo
 	if ctl.Catalog.Group() != of {
 		return from, of, errRecoveredAlready
 	}
-	if ignoreSilent {
+	if asked.IgnoreSilent {
 		for i := range all {
 			if all[i].State == Unknown {
 				all[i].State = Unreachable
 			}
 		}
+	}
+	if subscribes && !all.haveState() && !slices.ContainsFunc(all, func(r Replica) bool { return r.State == Unknown }) {
+		from, err = ctl.newestHead(ctx, v, asked.WithoutCopy)
+		return from, of, err
 	}
 	if from, err = all.Survivor(ctl.nodeNames()); err != nil {
 		return from, of, err
@@ -146,12 +169,17 @@ var errRecoveredAlready = fmt.Errorf("the catalog was recovered already, and thi
 
 // recoverCatalogHere replaces a catalog by one that begins with this node's copy. found is what the nodes said about theirs.
 func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.GroupID, found Replicas, r CatalogRecoverRequest) error {
-	own, _ := ctl.Directory.Info(of) // without a member, the export below fails
+	own, _ := ctl.Directory.Info(of)
+	hasCopy := found.haveState() || !r.WithoutCopy
+	if v := ctl.Catalog.View(); !hasCopy && v != nil {
+		me, _ := v.Node(ctl.ID)
+		own.Member = me.Member
+	}
 	id := of.NextCatalog(ident.RecoveryBits(own.Member, ctl.Draw()))
 	if id == 0 {
 		return fmt.Errorf("the catalog was recovered %d times, which is the limit: %w", ident.MaxRecoveries, catalog.ErrRefused)
 	}
-	if c := ctl.Catalog.Load(); c != nil {
+	if c := ctl.Catalog.View(); c != nil {
 		if wait := aheadOfClock(id.FirstGroup(c.NextGroup()), ctl.Clock.Now()); wait > 0 && !ctl.Exec.Sleep(ctx, wait) {
 			return fmt.Errorf("recover the catalog: %w", cmp.Or(ctx.Err(), engine.ErrStopped))
 		}
@@ -167,6 +195,9 @@ func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.Gro
 		return errors.Join(fmt.Errorf("recover the catalog: %w", err), ctl.Lifecycle.Destroy(id))
 	}
 	ctl.Log.Warn("recovering the catalog", "from", of, "to", id, "asked_through", r.Through)
+	if !hasCopy {
+		return ctl.recoverFromHead(ctx, of, id, r)
+	}
 	s, stream, err := ctl.Snapshots.ExportUnsafe(ctx, of, uint64(id))
 	if err != nil {
 		return errors.Join(fmt.Errorf("read this node's copy of the catalog: %w", err), ctl.Lifecycle.Destroy(id))

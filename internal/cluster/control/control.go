@@ -22,6 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -98,6 +99,8 @@ type Request struct {
 	Follow   *view.FollowRule `msgpack:"h,omitempty"`
 	Rivals   *RivalsRequest   `msgpack:"v,omitempty"`
 
+	PlanRecovery bool `msgpack:"y,omitempty"`
+
 	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
 }
@@ -139,6 +142,14 @@ func (ctl *Deps) reachCatalog(ctx context.Context) error {
 
 // do carries out a task on a node that has the catalog.
 func (ctl *Control) do(ctx context.Context, r Request) error {
+	if ctl.Catalog.Subscribes() {
+		return router.ErrNoTable
+	}
+	release, err := ctl.Router.Role.HoldTable(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
 	c := ctl.Catalog.Load()
 	if c == nil {
 		return fmt.Errorf("node %s: %w", ctl.Name, group.ErrNoMember)
@@ -200,6 +211,8 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 			return rpc.Encoded(ctl.Cuts.serveCut(ctx, *r.Cut), nil)
 		case r.Rivals != nil:
 			return rpc.Encoded(ctl.CatalogRecovery.serveRivals(ctx, *r.Rivals), nil)
+		case r.PlanRecovery:
+			return rpc.Encoded(ctl.CatalogRecovery.PlanCatalogRecovery(ctx))
 		case r.Config != nil:
 			return ctl.Configs.serveConfig(ctx, r.Config)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 // Deps has the parts of a node that all jobs work with. Its methods are the steps that they share, such as reading the catalog and
@@ -66,13 +67,13 @@ func (ctl *Deps) completeCatalog(ctx context.Context) (*catalog.Machine, error) 
 // AllTold returns an error until each node that gossip hears has told a recovered catalog which groups it hosts. The copy from which the
 // catalog was recovered may lack that a group has begun. Then that group must come back, and not begin again.
 func (ctl *Deps) AllTold(ctx context.Context) error {
-	if c := ctl.Catalog.Current(); ctl.Catalog.Group() == ident.Catalog || c != nil && len(ctl.Awaited(c)) == 0 {
+	if c := ctl.Catalog.CurrentView(); ctl.Catalog.Group() == ident.Catalog || c != nil && len(ctl.Awaited(c)) == 0 {
 		return nil
 	}
-	if _, err := ctl.Router.CurrentCatalog(ctx); err != nil {
+	if _, err := ctl.Router.CurrentView(ctx); err != nil {
 		return err
 	}
-	c := ctl.Catalog.Current()
+	c := ctl.Catalog.CurrentView()
 	if c == nil {
 		return fmt.Errorf("this node has no copy of the recovered catalog yet: %w", rpc.ErrNobodyToAsk)
 	}
@@ -84,12 +85,20 @@ func (ctl *Deps) AllTold(ctx context.Context) error {
 }
 
 // Awaited returns the nodes that gossip hears and that may host groups which a recovered catalog does not know.
-func (ctl *Deps) Awaited(c *catalog.Machine) []ident.NodeID {
-	return slices.DeleteFunc(append(ctl.Peers.Active(), ctl.ID), c.Told)
+func (ctl *Deps) Awaited(c catalog.View) []ident.NodeID {
+	nodes := append(ctl.Peers.Active(), ctl.ID)
+	if c.LostTable() { // any group may be on the nodes that are down
+		for _, n := range c.Nodes() {
+			if n.State != placement.Inactive && !n.Forgotten && !slices.Contains(nodes, n.ID) {
+				nodes = append(nodes, n.ID)
+			}
+		}
+	}
+	return slices.DeleteFunc(nodes, c.Told)
 }
 
 func (ctl *Deps) nodeNames() (ns catalog.Names) {
-	if c := ctl.Catalog.Load(); c != nil {
+	if c := ctl.Catalog.View(); c != nil {
 		ns = catalog.NamesOf(c.Nodes())
 	}
 	return ns

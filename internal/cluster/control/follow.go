@@ -32,7 +32,7 @@ func (ctl *Balancing) setFollowRule(ctx context.Context, r *view.FollowRule) err
 	if err := rule.Check(); err != nil {
 		return err
 	}
-	c, err := ctl.Router.CurrentCatalog(ctx)
+	c, err := ctl.Router.CurrentView(ctx)
 	if err != nil {
 		return err
 	}

@@ -1,19 +1,17 @@
 package control
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // FirstPresent returns "" if there was one moment during the call at which none of some names had a living group.
-// Otherwise it returns one of the names. The node must have a copy of the catalog.
+// Otherwise it returns one of the names.
 //
 // A group is created or woken only after the catalog has recorded that. So it is enough to find each name absent, and
 // then to see that the catalog has no later group or life for any of them, at one index.
@@ -35,9 +33,9 @@ type lastLife struct {
 }
 
 func (ctl *Groups) firstPresent(ctx context.Context, names []string) (string, error) {
-	lives := make([]lastLife, len(names))
+	lives, before := make([]lastLife, len(names)), ctl.Catalog.Load()
 	err := ctl.Exec.Each(len(names), len(names), func(i int) error {
-		reply, err := ctl.Router.LocateHere(ctx, names[i]) // it catches up before it reports no group
+		reply, err := ctl.Router.Locate(ctx, names[i]) // it catches up before it reports no group
 		if err == nil && reply.Group != 0 {
 			lives[i].group = reply.Group
 			lives[i].life, err = ctl.askLife(ctx, &catalog.Group{ID: reply.Group, Name: names[i]})
@@ -47,12 +45,14 @@ func (ctl *Groups) firstPresent(ctx context.Context, names []string) (string, er
 		}
 		return err
 	})
-	if err == nil && slices.ContainsFunc(lives, func(l lastLife) bool { return l.group != 0 }) {
-		err = ctl.Router.CatchUp(ctx)
+	whole := ctl.Catalog.Load()
+	var c catalog.Records = whole
+	asked := slices.ContainsFunc(lives, func(l lastLife) bool { return l.group != 0 })
+	if err == nil && (asked || whole == nil || whole != before) {
+		c, err = ctl.Router.Records(ctx, catalog.Wanted{Names: names})
 	}
-	c := ctl.Catalog.Load()
-	if err != nil || c == nil {
-		return "", cmp.Or(err, rpc.ErrNobodyToAsk)
+	if err != nil {
+		return "", err
 	}
 	for i, g := range c.FindAll(names) {
 		switch last := lives[i]; {

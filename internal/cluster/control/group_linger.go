@@ -132,7 +132,7 @@ func (ctl *Groups) claimName(ctx context.Context, r *ReuseRequest) (*catalog.Gro
 		return nil, err
 	}
 	keepsHistory := false // which a group loses if it is replaced
-	if c := ctl.Catalog.Load(); c != nil && r.Recovered == "" {
+	if c := ctl.Catalog.View(); c != nil && r.Recovered == "" {
 		keepsHistory = c.History(g.Type).Kept()
 		if err := awaitRestore(c, r.Name, r.Type); err != nil {
 			return nil, err

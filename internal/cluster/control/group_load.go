@@ -132,7 +132,7 @@ func (ctl *Groups) serveLoaded(ctx context.Context, g *catalog.Group, archive bo
 		return err
 	}
 	_, err := ctl.Router.Propose(ctx, &catalog.SetPhase{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, To: catalog.Serving})
-	if err == nil && ctl.Catalog.Load() != nil {
+	if err == nil && ctl.Catalog.View() != nil {
 		ctl.Router.CatchUpBriefly(ctx) // so that the leader hears of it at once, see addGroup
 	}
 	return err

@@ -153,9 +153,15 @@ func (ctl *Groups) AddMany(ctx context.Context, names iter.Seq[string], r *NewGr
 // addAgain adds those of many groups whose names have a group that lingers, and returns how many. They need members at once.
 func (ctl *Groups) addAgain(ctx context.Context, add *catalog.AddGroups, r *NewGroup) (added int, err error) {
 	ctl.Router.CatchUpBriefly(ctx)
-	c := ctl.Catalog.Load()
-	if c == nil || c.NumLingering("") == 0 {
+	whole := ctl.Catalog.Load()
+	var c catalog.Records = whole
+	if ctl.Catalog.Subscribes() {
+		c, err = ctl.Router.Records(ctx, catalog.Wanted{Names: add.Names})
+	} else if whole == nil || whole.NumLingering("") == 0 {
 		return 0, nil
+	}
+	if err != nil {
+		return 0, err
 	}
 	for _, name := range add.Names {
 		if g, ok := c.Group(name); ok && g.Lingers() {

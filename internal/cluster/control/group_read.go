@@ -40,8 +40,10 @@ func (ctl *States) ReadMachine(ctx context.Context, name string, limit int64, al
 		if err != nil {
 			return err
 		}
-		if c := ctl.Catalog.Load(); c != nil {
-			if g, ok := c.GroupByID(route.Group); ok && g.Lingers() && errors.Is(ctl.ConfirmAlive(attempt, name, g.ID), group.ErrNoGroup) {
+		if c := ctl.Catalog.View(); c != nil {
+			g, ok := c.GroupByID(route.Group)
+			mayLinger := ok && g.Lingers() || !ok && c.Partial()
+			if mayLinger && errors.Is(ctl.ConfirmAlive(attempt, name, route.Group), group.ErrNoGroup) {
 				return fmt.Errorf("group %q has ended: %w", name, group.ErrNoGroup)
 			}
 		}

@@ -147,7 +147,7 @@ func (ctl *States) fence(ctx context.Context, r readRequest) (head StateHead, st
 	}
 	// If the request came late, the recovery may be over. Then end the fence here, since nothing else would end it
 	// soon.
-	if c := ctl.Catalog.Load(); c != nil {
+	if c := ctl.Catalog.View(); c != nil {
 		if g, ok := c.GroupByID(r.Group); ok && RecoveryIsOver(g, r.Recovery) {
 			return head, nil, errors.Join(fmt.Errorf("the recovery was canceled: %w", catalog.ErrRefused), state.Close(), ctl.Unfence(g))
 		}

@@ -160,7 +160,7 @@ func (ctl *Recoveries) serveHalt(ctx context.Context, r haltRequest) (engine.Hal
 		return engine.Halt{}, fmt.Errorf("the catalog runs no commands of the program: %w", catalog.ErrRefused)
 	}
 	h, err := ctl.Snapshots.Halt(ctx, r.Group, r.HaltRequest)
-	if c := ctl.Catalog.Load(); err == nil && c != nil {
+	if c := ctl.Catalog.View(); err == nil && c != nil {
 		if g, ok := c.GroupByID(r.Group); ok && RecoveryIsOver(g, r.Fence) { // the request came late, and nothing else would end the fence soon
 			err = ctl.Unfence(g)
 			return engine.Halt{}, errors.Join(fmt.Errorf("the skip was canceled: %w", catalog.ErrRefused), err)

@@ -30,7 +30,7 @@ func (ctl *Balancing) TransferLeader(ctx context.Context, name string, to ident.
 }
 
 func (ctl *Balancing) serveTransfer(ctx context.Context, r transferRequest) error {
-	c := ctl.Catalog.Load()
+	c := ctl.Catalog.View()
 	if c != nil {
 		if ctl.Health.Slow(r.To) {
 			return fmt.Errorf("node %s is much slower than its peers, and would hand the leadership on (see fleetctl doctor): %w", catalog.NamesOf(c.Nodes()).Of(r.To), catalog.ErrRefused)
@@ -65,7 +65,7 @@ func (ctl *Balancing) wouldLeaveLink(g *catalog.Group, node ident.NodeID) bool {
 // mayPrefer refuses a node that lacks the labels that the leader's node should have, if another member is on one that has them. The
 // planner would take the leadership back.
 func (ctl *Balancing) mayPrefer(g *catalog.Group, to ident.NodeID) error {
-	c, wanted := ctl.Catalog.Load(), g.Labels.PreferLeader
+	c, wanted := ctl.Catalog.View(), g.Labels.PreferLeader
 	if c == nil || wanted == "" {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (ctl *Balancing) prefer(ctx context.Context, g *catalog.Group, to ident.Nod
 		return fmt.Errorf("group %q: its target has just changed: %w", g.Name, applier.ErrTransferring)
 	}
 	if err == nil && g.Home != "" && !change.Cause.ByOperator { // only an operator's cause moves the home along
-		node, _ := ctl.Catalog.Load().Node(to)
+		node, _ := ctl.Catalog.View().Node(to)
 		_, err = ctl.Router.Propose(ctx, &catalog.SetHomes{Homes: []catalog.Home{{Group: g.ID, Was: g.Home, Zone: node.Zone}}})
 	}
 	return err

@@ -130,7 +130,7 @@ func (ctl *Configs) updateAsLeader(ctx context.Context, r UpdateRequest) (moved 
 func (ctl *Configs) replicateConfig(id ident.GroupID, term uint64, done func(error)) {
 	ctl.configuring.Lock() // what is read later is proposed later
 	defer ctl.configuring.Unlock()
-	c := ctl.Catalog.Current()
+	c := ctl.Catalog.CurrentView()
 	if now, _ := ctl.Directory.Info(id); c == nil || now.Term != term || now.Leader != ctl.ID {
 		done(fmt.Errorf("the leader has changed during the update: %w", rpc.ErrNobodyToAsk))
 		return

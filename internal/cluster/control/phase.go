@@ -98,11 +98,14 @@ func (s Replicas) lackState(first []catalog.Member) bool {
 // epoch of the removal that sealed the group. A group that has a leader needs no recovery. Reopen also opens a group that has got its
 // first state.
 func (ctl *Deps) Reopen(ctx context.Context, g *catalog.Group, sealed uint64) error {
+	if c := ctl.Catalog.View(); g.Unconfirmed && g.Phase == catalog.Serving && c != nil && c.LostTable() {
+		return ctl.archiveIfClosed(ctx, c, g)
+	}
 	switch {
 	case g.Phase == catalog.Recovering && !g.Lingers(): // else the next group of the name replaces it
 		return ctl.cancel(ctx, g)
 	case g.Phase == catalog.Serving && !g.MayLackState && sealed != 0 && g.PhaseEpoch > sealed:
-		if c := ctl.Catalog.Load(); c == nil {
+		if c := ctl.Catalog.View(); c == nil {
 			return rpc.ErrNobodyToAsk
 		} else if c.Restores().Close(g) {
 			return nil // until the other groups are back

@@ -49,6 +49,11 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	}
 	chain.TempDir = ctl.tempDir
 	head := &chain.Head
+	release, err := ctl.Router.Role.HoldTable(ctx)
+	if err != nil {
+		return none, err
+	}
+	defer release()
 	c, err := ctl.Router.CurrentCatalog(ctx)
 	if err != nil {
 		return none, err

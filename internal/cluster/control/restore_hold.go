@@ -66,6 +66,11 @@ func complete(r *catalog.Restore) { r.Complete = true }
 
 // AcceptRestore declares all restores complete, with the groups that they have added so far.
 func (ctl *Restores) AcceptRestore(ctx context.Context) error {
+	release, err := ctl.Router.Role.HoldTable(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
 	c, err := ctl.Router.CurrentCatalog(ctx)
 	if err != nil {
 		return err
@@ -80,7 +85,7 @@ func (ctl *Restores) AcceptRestore(ctx context.Context) error {
 
 // ResumeEffects ends all pauses of effects.
 func (ctl *Restores) ResumeEffects(ctx context.Context) error {
-	c, err := ctl.Router.CurrentCatalog(ctx)
+	c, err := ctl.Router.CurrentView(ctx)
 	if err != nil {
 		return err
 	}
@@ -89,7 +94,7 @@ func (ctl *Restores) ResumeEffects(ctx context.Context) error {
 
 // EffectsPaused reports whether the effects of a group must wait, by a copy of the catalog that may be nil. loaded says that the group
 // began with a state. A copy that has the group has its restore too, since that was recorded before.
-func EffectsPaused(c *catalog.Machine, id ident.GroupID, loaded bool) bool {
+func EffectsPaused(c catalog.View, id ident.GroupID, loaded bool) bool {
 	if c == nil || c.NextGroup() <= id && loaded {
 		return loaded
 	}
@@ -117,7 +122,7 @@ func (ctl *Groups) orAwaitRestore(ctx context.Context, refusal error, name, type
 }
 
 // awaitRestore returns a retriable error if a restore may still add a group of this name.
-func awaitRestore(c *catalog.Machine, name, typeName string) error {
+func awaitRestore(c catalog.View, name, typeName string) error {
 	if err := c.Restores().Await(name, typeName); err != nil {
 		return fmt.Errorf("%w: %w", err, rpc.ErrNobodyToAsk)
 	}

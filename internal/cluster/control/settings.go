@@ -53,7 +53,7 @@ func (ctl *Balancing) changeSettings(ctx context.Context, r *SettingsRequest) er
 func (ctl *Balancing) pauseOrResume(ctx context.Context, r *SettingsRequest) error {
 	ctl.Router.CatchUpBriefly(ctx)
 	var before *planner.Pause
-	if c := ctl.Catalog.Load(); c != nil {
+	if c := ctl.Catalog.View(); c != nil {
 		before = planner.PauseIn(c.Settings())
 	}
 	key, text := planner.Resumed()

@@ -105,7 +105,7 @@ func (ctl *States) beginWith(head StateHead, state io.Reader) error {
 	defer cancel()
 	for {
 		changed := ctl.Catalog.Changed()
-		if c := ctl.Catalog.Load(); c != nil && c.NextGroup() > head.Group {
+		if c := ctl.Catalog.View(); c != nil && !ctl.Catalog.OnlyHead() && c.NextGroup() > head.Group {
 			if g, ok := c.GroupByID(head.Group); !ok || g.PhaseEpoch != head.Epoch {
 				return fmt.Errorf("group %s does not wait for its first state any more: %w", head.Group, catalog.ErrPhaseMoved)
 			}

@@ -45,7 +45,7 @@ type Replicas []Replica
 func (ctl *Deps) Replicas(ctx context.Context, g *catalog.Group) Replicas {
 	listed := slices.Concat(g.Configured(), g.Target, g.Named)
 	nodes := nodesOf(listed)
-	c := ctl.Catalog.Load()
+	c := ctl.Catalog.View()
 	if g.Unconfirmed && c != nil { // its members may be others
 		for _, n := range c.Nodes() {
 			if !slices.Contains(nodes, n.ID) {

@@ -112,18 +112,18 @@ func (e *Eraser) Serve(ctx context.Context, body []byte) (any, error) {
 
 // Erases returns what this node's copy of the catalog has about erases.
 func (e *Eraser) Erases() catalog.Erases {
-	if c := e.Catalog.Current(); c != nil {
+	if c := e.Catalog.CurrentView(); c != nil {
 		return c.Erases()
 	}
 	return catalog.Erases{}
 }
 
 // current returns a copy of the catalog that has all that was committed before the call.
-func (e *Eraser) current(ctx context.Context) (*catalog.Machine, error) {
+func (e *Eraser) current(ctx context.Context) (catalog.View, error) {
 	if err := e.Router.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	if c := e.Catalog.Current(); c != nil {
+	if c := e.Catalog.CurrentView(); c != nil {
 		return c, nil
 	}
 	return nil, rpc.ErrNobodyToAsk

@@ -33,7 +33,7 @@ func (e *Eraser) Request(ctx context.Context) (number uint64, err error) {
 }
 
 func (e *Eraser) want(ctx context.Context) (uint64, error) {
-	if e.Catalog.Load() == nil {
+	if e.Catalog.View() == nil {
 		return 0, group.ErrNoMember
 	}
 	c, err := e.current(ctx)
@@ -69,7 +69,7 @@ func (e *Eraser) Progress(ctx context.Context) (view.Erase, error) {
 // reports has a report for each node of the catalog.
 type reports map[ident.NodeID]report
 
-func (e *Eraser) survey(ctx context.Context, c *catalog.Machine, of catalog.Erase) reports {
+func (e *Eraser) survey(ctx context.Context, c catalog.View, of catalog.Erase) reports {
 	var nodes []ident.NodeID
 	for _, n := range c.Nodes() {
 		nodes = append(nodes, n.ID)
@@ -114,7 +114,7 @@ func (all reports) blocked() bool {
 	return !all.done()
 }
 
-func describe(c *catalog.Machine, all reports) (nodes []view.NodeErase) {
+func describe(c catalog.View, all reports) (nodes []view.NodeErase) {
 	names := catalog.NamesOf(c.Nodes())
 	for id, r := range all {
 		nodes = append(nodes, view.NodeErase{Node: names.Of(id), Done: r.Done, Left: r.Left, Blocked: r.Blocked})

@@ -33,7 +33,7 @@ func (r *run) markOf(members []engine.Hosted) string {
 }
 
 // saveMark leaves out members that have arrived since the last listing, so that the mark does not fit while they are here.
-func (r *run) saveMark(c *catalog.Machine) {
+func (r *run) saveMark(c catalog.View) {
 	erased := slices.DeleteFunc(r.covered(r.below), func(m engine.Hosted) bool {
 		if m.Group == c.ID() {
 			return m.Member != r.catalogMember
@@ -52,7 +52,7 @@ func (r *run) lostMark() bool {
 }
 
 // resumeDone reports whether an earlier process was done with the members that are hosted now, and takes that over.
-func (r *run) resumeDone(c *catalog.Machine) bool {
+func (r *run) resumeDone(c catalog.View) bool {
 	_, below := r.Maintenance.EraseMark()
 	if below == 0 {
 		return false

@@ -41,7 +41,7 @@ var (
 )
 
 // advanceAll takes the next steps of all members that are left. It returns why the first one is still left.
-func (r *run) advanceAll(ctx context.Context, c *catalog.Machine) (first error) {
+func (r *run) advanceAll(ctx context.Context, c catalog.View) (first error) {
 	var kept []member
 	unseen, silent := len(r.left), make(map[ident.NodeID]bool)
 	for page := range slices.Chunk(r.left, pageMembers) {
@@ -70,7 +70,7 @@ func (r *run) advanceAll(ctx context.Context, c *catalog.Machine) (first error) 
 }
 
 // advance returns nil if a member has nothing old any more, or is gone. noGoal is its error of findGoals.
-func (r *run) advance(ctx context.Context, c *catalog.Machine, m *member, noGoal error) (err error) {
+func (r *run) advance(ctx context.Context, c catalog.View, m *member, noGoal error) (err error) {
 	info, _ := r.Directory.Info(m.group)
 	g, exists := c.GroupByID(m.group)
 	switch {

@@ -148,7 +148,7 @@ func (r *run) step(ctx context.Context, open bool) error {
 }
 
 // list adds the members that it has not seen yet. One that came and went in between has left something in the files too.
-func (r *run) list(c *catalog.Machine) {
+func (r *run) list(c catalog.View) {
 	r.below = cmp.Or(r.below, c.NextGroup())
 	r.Maintenance.CountArrivals(r.below)
 	r.arrivals, r.done = r.Maintenance.Arrivals(), false
@@ -166,7 +166,7 @@ func (r *run) list(c *catalog.Machine) {
 }
 
 // replaceFiles begins with the catalog, which has the name of an ended group until its members are deleted.
-func (r *run) replaceFiles(ctx context.Context, c *catalog.Machine) error {
+func (r *run) replaceFiles(ctx context.Context, c catalog.View) error {
 	waits := r.compactCatalog(ctx, c.ID())
 	if waits != nil {
 		if waits = fmt.Errorf("the catalog: %w", waits); r.partly || !r.stalls() || !errors.Is(waits, erasure.ErrLogNeeded) { // else it erases what it can
@@ -182,6 +182,12 @@ func (r *run) replaceFiles(ctx context.Context, c *catalog.Machine) error {
 }
 
 func (r *run) compactCatalog(ctx context.Context, g ident.GroupID) error {
+	if r.Catalog.Subscribes() {
+		if r.Directory.NewestCatalog(0) != 0 {
+			return errors.New("this node is just getting or deleting its copy")
+		}
+		return nil
+	}
 	saved, err := r.Maintenance.SaveFrom(ctx, g, 0, false)
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func NewPolicy(c *catalog.Local, types map[string]group.Type) *Policy {
 }
 
 func (p *Policy) rules() catalog.FollowRules {
-	if c := p.Catalog.Load(); c != nil {
+	if c := p.Catalog.View(); c != nil {
 		return c.FollowRules()
 	}
 	return nil

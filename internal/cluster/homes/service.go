@@ -112,11 +112,13 @@ func (s *Service) run(ctx context.Context) {
 	for next := s.Exec.Now().Add(Round); s.Exec.Sleep(ctx, min(max(next.Sub(s.Exec.Now()), Round/2), Round)); {
 		next = s.Exec.Now().Add(Round) // a judge that does not answer must not stretch the rounds
 		calls := s.tally.take()
-		if c := s.Catalog.Current(); c != nil && s.Router.Versions.FleetHas(feature.Homes) {
+		if c := s.Catalog.CurrentView(); c != nil && s.Router.Versions.FleetHas(feature.Homes) {
 			nodes := nodesOf(c)
 			s.report(ctx, c, nodes, calls)
-			s.decide(ctx, c, nodes)
-			s.sweep(ctx, c, nodes)
+			if whole := s.Catalog.Current(); whole != nil {
+				s.decide(ctx, whole, nodes)
+				s.sweep(ctx, whole, nodes)
+			}
 		}
 	}
 }
@@ -127,10 +129,11 @@ type nodes struct {
 	active []ident.NodeID // sorted
 }
 
-func nodesOf(c *catalog.Machine) nodes {
+func nodesOf(c catalog.View) nodes {
 	all := nodes{zones: make(map[ident.NodeID]string)}
 	for _, n := range c.Nodes() {
-		if all.zones[n.ID] = n.Zone; n.State == placement.Active {
+		all.zones[n.ID] = n.Zone
+		if n.State == placement.Active && !n.Subscribes { // a judge needs the records of all groups
 			all.active = append(all.active, n.ID)
 		}
 	}
@@ -157,14 +160,18 @@ func (all nodes) isCooling(g *catalog.Group, now time.Time, cooldown time.Durati
 }
 
 // report sends the counts of a round to the judges. One that is lost is not repeated.
-func (s *Service) report(ctx context.Context, c *catalog.Machine, all nodes, calls map[string]uint32) {
+func (s *Service) report(ctx context.Context, c catalog.View, all nodes, calls map[string]uint32) {
 	zone := all.zone(s.ID)
 	if zone == "" {
 		return
 	}
 	counts := make(map[ident.NodeID][]Count)
 	for _, name := range slices.Sorted(maps.Keys(calls)) { // sorted for the simulator
-		if g, ok := c.Group(name); ok && g.Labels.PreferLeader == "" && s.Follows(name, g.Type) {
+		g, ok := c.Group(name)
+		if route, known := s.Router.Known(name); !ok && known { // the judge looks at its labels
+			g, ok = &catalog.Group{ID: route.Group, Spec: &catalog.Spec{Type: route.Type}}, true
+		}
+		if ok && g.Labels.PreferLeader == "" && s.Follows(name, g.Type) {
 			judge := all.judge(g)
 			counts[judge] = append(counts[judge], Count{Group: g.ID, Calls: calls[name]})
 		}
@@ -211,7 +218,7 @@ func (s *Service) newHomes(c *catalog.Machine, all nodes) (homes []catalog.Home)
 		}
 		cooldown := all.isCooling(g, now, limits.Cooldown)
 		zone := e.judge(situation{home: g.Home, leader: all.zone(g.Preferred), cooldown: cooldown})
-		if zone != "" && !(cooldown && g.Cause.ByOperator) {
+		if zone != "" && g.Labels.PreferLeader == "" && !(cooldown && g.Cause.ByOperator) {
 			homes = append(homes, catalog.Home{Group: id, Was: g.Home, Zone: zone})
 		}
 	}

@@ -255,7 +255,13 @@ func (s *Service) endReservations(ctx context.Context, found []finding) error {
 	if !slices.ContainsFunc(found, func(f finding) bool { return f.early != nil }) {
 		return nil
 	}
-	c, err := s.Router.CurrentCatalog(ctx)
+	var wanted catalog.Wanted
+	for _, f := range found {
+		if f.early != nil {
+			wanted.IDs = append(wanted.IDs, f.early.Reserved)
+		}
+	}
+	c, err := s.Router.Records(ctx, wanted)
 	for i := 0; err == nil && i < len(found); i++ {
 		if early := found[i].early; early != nil && isGone(c, early.Reserved) {
 			found[i].proof = early
@@ -264,14 +270,22 @@ func (s *Service) endReservations(ctx context.Context, found []finding) error {
 	return err
 }
 
-func isGone(c *catalog.Machine, id ident.GroupID) bool {
+// groupsIn returns all groups that some entries mention.
+func groupsIn(entries []globalindex.Entry) (w catalog.Wanted) {
+	for _, e := range entries {
+		w.Names, w.IDs = append(w.Names, e.Place.Object), append(w.IDs, e.Stamp.Group, e.Reserved)
+	}
+	return w
+}
+
+func isGone(c catalog.Records, id ident.GroupID) bool {
 	g, exists := c.GroupByID(id)
 	return !exists || g.Phase == catalog.Archived
 }
 
 // findAbsent is probe for an object that does not exist. A group that is still getting its first state has reserved its keys, and has no name yet.
 func (s *Service) findAbsent(ctx context.Context, entries []globalindex.Entry) ([]finding, error) {
-	c, err := s.Router.CurrentCatalog(ctx)
+	c, err := s.Router.Records(ctx, groupsIn(entries))
 	if err != nil {
 		return nil, err
 	}

@@ -268,7 +268,7 @@ func (r *round) find(ctx context.Context) error {
 // with must not get duplicates just because it writes before the fleet has recorded the index.
 func (r *round) awaitRecord(ctx context.Context) error {
 	for shape := r.claims[0].Shape; r.index == nil; {
-		changed, c := r.Catalog.Changed(), r.Catalog.Load()
+		changed, c := r.Catalog.Changed(), r.Catalog.View()
 		if c != nil && !r.expected(c, r.of.Type, shape) {
 			return nil
 		}

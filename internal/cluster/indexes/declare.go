@@ -25,7 +25,7 @@ type poll struct {
 }
 
 // pollOf gives a spec the recorded shape if it computes the same keys. records may be nil.
-func pollOf(c *catalog.Machine, records *globalindex.Records, typeName, name string) poll {
+func pollOf(c catalog.View, records *globalindex.Records, typeName, name string) poll {
 	p := poll{typeName: typeName, name: name}
 	for _, n := range c.Nodes() {
 		switch {
@@ -85,7 +85,7 @@ func (p *poll) specOf(x *globalindex.Index) *globalindex.Spec {
 
 // expected reports whether the fleet is going to record an index, as far as the nodes have published their builds.
 // A node of release 5 holds back the cluster version even while it is drained, and a build that is too large never publishes its indexes.
-func (s *Service) expected(c *catalog.Machine, typeName string, shape globalindex.Shape) bool {
+func (s *Service) expected(c catalog.View, typeName string, shape globalindex.Shape) bool {
 	p, v := pollOf(c, nil, typeName, shape.Name), s.Router.Versions
 	return p.allows(shape) && !p.opaque && (v.FleetHas(feature.GlobalIndexes) || !v.FleetHas(feature.History))
 }
@@ -94,7 +94,7 @@ func (s *Service) expected(c *catalog.Machine, typeName string, shape globalinde
 type name struct{ typeName, index string }
 
 // namesIn returns the indexes that the fleet has or that any node declares.
-func namesIn(c *catalog.Machine, records *globalindex.Records) (names []name) {
+func namesIn(c catalog.View, records *globalindex.Records) (names []name) {
 	for _, x := range records.All {
 		if !x.Dropped {
 			names = append(names, name{x.Type, x.Name})

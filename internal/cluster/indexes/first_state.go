@@ -53,7 +53,7 @@ func (s *Service) Load(ctx context.Context, g *catalog.Group, rule control.KeyRu
 
 func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule control.KeyRule, keys []*rsm.UniqueKeys) error {
 	// A layout that is newer than the group waits for it, see keeper.build. So the records need only be as new as the group.
-	if c := s.Catalog.Load(); c == nil && len(keys) > 0 || c != nil && c.NextGroup() <= g.ID {
+	if c := s.Catalog.View(); c == nil && len(keys) > 0 || c != nil && c.NextGroup() <= g.ID {
 		if _, _, err := s.current(ctx); err != nil {
 			return fmt.Errorf("read the fleet's global indexes: %w", err)
 		}

@@ -26,7 +26,7 @@ func (s *Service) Any() bool {
 
 // Forget returns nil when no shard and no queue has a key of a row that was deleted or overwritten before the call. It asks every object of an indexed type.
 func (s *Service) Forget(ctx context.Context) error {
-	c, records, err := s.current(ctx)
+	c, records, err := s.currentTable(ctx)
 	if err != nil {
 		return err
 	}

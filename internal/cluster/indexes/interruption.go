@@ -21,7 +21,7 @@ type Interruption struct {
 
 // Interruptions returns those of all indexes, as far as this node's catalog knows.
 func (s *Service) Interruptions() (all []Interruption) {
-	c, records := s.Catalog.Load(), s.Catalog.Indexes()
+	c, records := s.Catalog.View(), s.Catalog.Indexes()
 	if c == nil || records == nil {
 		return nil
 	}

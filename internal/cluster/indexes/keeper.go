@@ -74,7 +74,7 @@ func (s *Service) keep(ctx context.Context) {
 
 // removeOrphans removes the shards that no layout has.
 func (s *Service) removeOrphans(ctx context.Context) {
-	c, records, err := s.current(ctx)
+	c, records, err := s.currentTable(ctx)
 	if err != nil {
 		return
 	}

@@ -60,7 +60,7 @@ func (k *keeper) addLayout(ctx context.Context, c *catalog.Machine, old, next *g
 }
 
 // retireLost returns x itself, unless one of its layouts may lack entries.
-func retireLost(c *catalog.Machine, x *globalindex.Index) *globalindex.Index {
+func retireLost(c catalog.View, x *globalindex.Index) *globalindex.Index {
 	next := x
 	for i, t := range targets(x) {
 		lost := x.Catalog != c.ID()

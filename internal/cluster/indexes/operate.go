@@ -18,7 +18,7 @@ import (
 var ErrNoIndex = fmt.Errorf("%w: there is no such global index", group.ErrInvalidArgument)
 
 // named returns the current record of an index.
-func (s *Service) named(ctx context.Context, typeName, index string) (*catalog.Machine, *globalindex.Index, error) {
+func (s *Service) named(ctx context.Context, typeName, index string) (catalog.View, *globalindex.Index, error) {
 	ctx, cancel := s.Router.WithTimeout(ctx)
 	defer cancel()
 	c, records, err := s.current(ctx)
@@ -106,7 +106,7 @@ func (s *Service) Drop(ctx context.Context, typeName, index string) error {
 		}
 		return dropping(x, false), nil
 	})
-	if _, unrecorded := errors.AsType[notReady](err); unrecorded && s.Catalog.Load() != nil {
+	if _, unrecorded := errors.AsType[notReady](err); unrecorded && s.Catalog.View() != nil {
 		return refusal("the fleet does not have it, and only some builds declare it")
 	}
 	for err == nil {
@@ -147,11 +147,10 @@ func (s *Service) Await(ctx context.Context, typeName, index string) error {
 func (s *Service) eachObjects(ctx context.Context, typeName string, visit func(names []string) error) error {
 	for after := ""; ; {
 		limited, cancel := s.Router.WithTimeout(ctx)
-		c, err := s.Router.CurrentCatalog(limited)
+		names, err := s.objectsOf(limited, ObjectsRequest{Type: typeName, After: after})
 		if cancel(); err != nil {
 			return err
 		}
-		names := namesOf(c, typeName, group.Filter{After: after}, catchUpObjects)
 		if err := visit(names); err != nil || len(names) < catchUpObjects {
 			return err
 		}

@@ -250,7 +250,7 @@ func (c *census) count(ctx context.Context, entries []globalindex.Entry) (unsett
 	if len(entries) == 0 {
 		return nil, nil
 	}
-	now, err := c.Router.CurrentCatalog(ctx)
+	now, err := c.Router.Records(ctx, groupsIn(entries))
 	if err != nil {
 		return nil, err
 	}
@@ -288,7 +288,7 @@ func (c *census) count(ctx context.Context, entries []globalindex.Entry) (unsett
 func isClosed(restores catalog.Restores, g *catalog.Group) bool { return g.Loaded && restores.Close(g) }
 
 // comesBackToo reports whether a group belongs to the same running restore as the one whose keys are checked.
-func (c *census) comesBackToo(now *catalog.Machine, id ident.GroupID) bool {
+func (c *census) comesBackToo(now catalog.Records, id ident.GroupID) bool {
 	other, exists := now.GroupByID(id)
 	return exists && c.restored != nil && slices.ContainsFunc(now.Restores(), func(r catalog.Restore) bool {
 		return !r.Complete && !r.Whole() && r.Covers(c.restored) && r.Covers(other)

@@ -18,7 +18,7 @@ import (
 // keys. And they must have the restored rows before it returns, so that its caller does not read an incomplete list.
 
 // restoresWholeFleet reports whether a full restore is incomplete. No shard can be created meanwhile. c may be nil.
-func restoresWholeFleet(c *catalog.Machine) bool {
+func restoresWholeFleet(c catalog.View) bool {
 	return c != nil && slices.ContainsFunc(c.Restores(), func(r catalog.Restore) bool { return !r.Complete && r.Whole() })
 }
 
@@ -33,7 +33,7 @@ func (s *Service) Prepare(ctx context.Context, types []string) error {
 			if x := s.recordOf(typeName, d.Name); x != nil {
 				shape = x.Shape
 			}
-			if !d.Dropped && !restoresWholeFleet(s.Catalog.Load()) {
+			if !d.Dropped && !restoresWholeFleet(s.Catalog.View()) {
 				_, _, _ = s.readable(ctx, typeName, shape) // it waits only for a build that is about to finish
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
@@ -205,19 +206,34 @@ func (s *Service) catchUp(ctx context.Context, r *globalindex.Read) (next *globa
 			return nil, errors.Join(ctx.Err(), errors.New(err.Error()))
 		}
 	}
-	c, err := s.Router.CurrentCatalog(ctx)
-	if err != nil {
-		return nil, err
-	}
-	filter := group.Filter{Prefix: r.Prefix, Used: true}
+	filter := ObjectsRequest{Type: r.Type, Prefix: r.Prefix}
 	if r.Span.After != nil {
 		filter.After = r.Span.After.Object
 	}
-	names := namesOf(c, r.Type, filter, catchUpObjects)
+	names, err := s.objectsOf(ctx, filter)
+	if err != nil {
+		return nil, err
+	}
 	if len(names) == catchUpObjects {
 		next = &globalindex.Place{Object: names[len(names)-1]}
 	}
 	return next, s.sendAll(ctx, name{r.Type, r.Shape.Name}, names, asReader)
+}
+
+// ObjectsRequest is the body of rpc.OpObjects. It asks for the next catchUpObjects names of a type.
+type ObjectsRequest struct{ Type, Prefix, After string }
+
+func (s *Service) objectsOf(ctx context.Context, r ObjectsRequest) ([]string, error) {
+	return rpc.Decoded[[]string](s.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpObjects, r), true, rpc.ServeTimeout))
+}
+
+// ServeObjects answers rpc.OpObjects.
+func (s *Service) ServeObjects(ctx context.Context, r ObjectsRequest) ([]string, error) {
+	c, err := s.Router.CurrentCatalog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return namesOf(c, r.Type, group.Filter{Prefix: r.Prefix, After: r.After}, catchUpObjects), nil
 }
 
 // namesOf returns the first names of a type's objects that a filter selects, with those that linger.

@@ -91,8 +91,8 @@ func (e notReady) Error() string { return string(e) }
 func (notReady) Unwrap() error   { return group.ErrIndexNotReady }
 
 // current returns the records with all that the catalog had committed before the call.
-func (s *Service) current(ctx context.Context) (*catalog.Machine, *globalindex.Records, error) {
-	c, err := s.Router.CurrentCatalog(ctx)
+func (s *Service) current(ctx context.Context) (catalog.View, *globalindex.Records, error) {
+	c, err := s.Router.CurrentView(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -101,6 +101,16 @@ func (s *Service) current(ctx context.Context) (*catalog.Machine, *globalindex.R
 		return nil, nil, notReady("this node has no copy of the catalog")
 	}
 	return c, records, nil
+}
+
+// currentTable is current for the catalog's leader, which needs all groups.
+func (s *Service) currentTable(ctx context.Context) (*catalog.Machine, *globalindex.Records, error) {
+	_, records, err := s.current(ctx)
+	c := s.Catalog.Load()
+	if err == nil && c == nil {
+		err = router.ErrNoTable
+	}
+	return c, records, err
 }
 
 // recordsAt returns records that are at least as new as the policy of an object.
@@ -156,7 +166,9 @@ func (s *Service) readable(ctx context.Context, typeName string, shape globalind
 }
 
 // whyNotReady explains why an index, which may be nil, has no layout for reads, and reports whether that should pass in a moment.
-func (s *Service) whyNotReady(c *catalog.Machine, x *globalindex.Index, typeName string, shape globalindex.Shape) (soon bool, err error) {
+func (s *Service) whyNotReady(
+	c catalog.View, x *globalindex.Index, typeName string, shape globalindex.Shape,
+) (soon bool, err error) {
 	switch {
 	case x == nil && s.expected(c, typeName, shape):
 		return true, notReady("the fleet has not begun to build it yet")
@@ -192,7 +204,7 @@ func (s *Service) withLayout(ctx context.Context, typeName string, shape globali
 // Answer answers a query that is a globalindex.Read. The error is a *group.CallError.
 func (s *Service) Answer(ctx context.Context, query []byte) ([]byte, error) {
 	serve := s.Serve
-	if s.Catalog.Load() == nil {
+	if s.Catalog.View() == nil {
 		serve = s.forward
 	}
 	answer, err := serve(ctx, query)
@@ -232,7 +244,7 @@ func (s *Service) Read(ctx context.Context, r *globalindex.Read) (result globali
 		return result, err
 	}
 	readsRows := r.Verb == globalindex.Lookup || r.Verb == globalindex.Page || r.Facts != nil && len(r.Facts.Indexes) > 0
-	if readsRows && restoresWholeFleet(s.Catalog.Load()) {
+	if readsRows && restoresWholeFleet(s.Catalog.View()) {
 		return globalindex.Result{NotReady: "the fleet is being restored"}, nil
 	}
 	switch r.Verb {

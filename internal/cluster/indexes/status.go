@@ -13,7 +13,7 @@ import (
 
 // Describe returns all that this node's catalog knows of the indexes. It asks nobody, so they have no sizes and no lag.
 func (s *Service) Describe() (all []view.GlobalIndex) {
-	c, records := s.Catalog.Load(), s.Catalog.Indexes()
+	c, records := s.Catalog.View(), s.Catalog.Indexes()
 	if c == nil || records == nil {
 		return nil
 	}
@@ -27,7 +27,7 @@ func (s *Service) Describe() (all []view.GlobalIndex) {
 
 // describe returns false for an index that builds declare only as dropped, once it is gone. x may be nil.
 func describe(
-	c *catalog.Machine, records *globalindex.Records, n name, x *globalindex.Index,
+	c catalog.View, records *globalindex.Records, n name, x *globalindex.Index,
 ) (v view.GlobalIndex, exists bool) {
 	v = view.GlobalIndex{Type: n.typeName, Name: n.index, State: view.IndexWaiting}
 	p := pollOf(c, records, n.typeName, n.index)
@@ -36,7 +36,11 @@ func describe(
 	switch {
 	case x != nil && !x.Dropped:
 		shape = x.Shape
-		describeRecord(&v, retireLost(c, x))
+		shown := x
+		if !c.Partial() { // otherwise the loss of a shard shows when the keeper has recorded it
+			shown = retireLost(c, x)
+		}
+		describeRecord(&v, shown)
 		if i := p.interruption(x); i != nil && i.Begun {
 			v.State, v.Waits = view.IndexInterrupted, i.Reason
 		} else if v.State == view.IndexReady && (p.drops(x) || !x.Unique && p.lacking > 0) {

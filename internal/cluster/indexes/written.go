@@ -74,7 +74,7 @@ func (k *keeper) forgetWritten(ctx context.Context) error {
 
 // describeRows answers a globalindex.Describe.
 func (s *Service) describeRows(ctx context.Context, r *globalindex.Read) (*globalindex.Written, error) {
-	c, records := s.Catalog.Load(), s.Catalog.RecentIndexes()
+	c, records := s.Catalog.View(), s.Catalog.RecentIndexes()
 	if r.Fresh || c == nil || records == nil {
 		ctx, cancel := s.Router.WithTimeout(ctx)
 		defer cancel()

@@ -17,7 +17,7 @@ import (
 // have changed since. Here nodes tell it of the first, and the leaders of the second.
 
 // tell makes the catalog know all groups that this node hosts.
-func (r *Reconciler) tell(ctx context.Context, c *catalog.Machine, do toDo) error {
+func (r *Reconciler) tell(ctx context.Context, c catalog.View, do toDo) error {
 	err := r.adopt(ctx, do.adopt)
 	if err == nil && do.all && !c.Told(r.ID) {
 		_, err = r.Router.ProposeTo(ctx, c.ID(), &catalog.FinishAdoption{Node: r.ID})
@@ -84,7 +84,7 @@ func membersOf(all []consensus.Member) []catalog.Member {
 // nameOf returns the name of a group for calls, or "" if the name belongs to another group by now. That happens when a recovered
 // catalog adopts a group whose name was given again.
 func (r *Reconciler) nameOf(info *engine.Info) string {
-	c := r.Catalog.Load()
+	c := r.Catalog.View()
 	if c == nil || info.Group.IsCatalog() {
 		return info.Name
 	}

@@ -93,7 +93,7 @@ func (r *Reconciler) takeSteps(ctx context.Context, looks <-chan look, idle chan
 // hasNoStep reports whether a group that this node leads is as it should be. Most groups in the queue are: they are new, or woke up. It is
 // much cheaper than to ask the member.
 func (r *Reconciler) hasNoStep(id ident.GroupID) bool {
-	c := r.Catalog.Current()
+	c := r.Catalog.CurrentView()
 	if c == nil {
 		return false
 	}
@@ -106,16 +106,18 @@ func (r *Reconciler) hasNoStep(id ident.GroupID) bool {
 // followCatalog queues every group whose record changed and that this node leads.
 func (r *Reconciler) followCatalog(ctx context.Context) {
 	var seen uint64
-	var of *catalog.Machine
+	var of catalog.View
 	var leaderless elections
 	var restoring catalog.Restores
 	for {
 		changed, wait := r.Catalog.Changed(), time.Duration(0)
-		if c := r.Catalog.Load(); c != nil {
+		if c := r.Catalog.View(); c != nil {
 			if c != of {
 				of, seen = c, 0
 			}
-			r.CatalogChanged(c)
+			if whole := r.Catalog.Load(); whole != nil {
+				r.CatalogChanged(whole)
+			}
 			limits, _ := planner.FromSettings(c.Settings(), r.Limits)
 			if (limits.FixedSnapshotsOut || limits.FixedSnapshotsIn) && slices.ContainsFunc(c.Nodes(), isLeaving) {
 				limits.FixedSnapshotsOut, limits.FixedSnapshotsIn = false, false // small groups must not queue up
@@ -177,7 +179,7 @@ func isLeaving(node catalog.Node) bool {
 
 // mayHaveToMove returns the groups that may need a step, or have ended and the catalog does not know. Most members of a node may be unloaded,
 // and need nothing.
-func (r *Reconciler) mayHaveToMove(c *catalog.Machine) (groups []ident.GroupID) {
+func (r *Reconciler) mayHaveToMove(c catalog.View) (groups []ident.GroupID) {
 	for _, info := range r.Directory.NotableIf(func(info *engine.Info) bool {
 		if !info.Unloaded {
 			return true
@@ -200,7 +202,7 @@ func awaitsLeader(g *catalog.Group) bool { return g.Settled != g.Epoch || g.Unco
 
 // ask makes a group elect a leader if it has to change its members, or to confirm them, and sleeps without a leader. Nobody else would notice
 // that. With all, it does so even if that is the task of another node. See elections.
-func (r *Reconciler) ask(c *catalog.Machine, id ident.GroupID, all bool) ask {
+func (r *Reconciler) ask(c catalog.View, id ident.GroupID, all bool) ask {
 	g, exists := c.GroupByID(id)
 	info, here := r.Directory.Info(id)
 	switch {
@@ -343,7 +345,7 @@ type ledGroup struct {
 // led returns the state of a group that this node leads, with its target from this node's copy of the catalog. It
 // returns false if this node does not lead the group, or the group was removed or has ended and has no effects.
 func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool) {
-	c := r.Catalog.Current()
+	c := r.Catalog.CurrentView()
 	if c == nil || !r.Leads(id) {
 		return nil, false
 	}
@@ -381,7 +383,7 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 // suited drops the preferred leader of a target while its build serves less than that of this node. See followCatalog for when that ends.
 // A node that drains does not wait for a preferred leader that is slow, if another voter can lead.
 func (r *Reconciler) suited(t target, g *catalog.Group, s *consensus.Status) target {
-	if c := r.Catalog.Load(); c != nil {
+	if c := r.Catalog.View(); c != nil {
 		self, _ := c.Node(r.ID)
 		unsuited := func(m catalog.Member) bool { return !r.Versions.Suits(m.Node, g.Type, &s.Config) }
 		t.hurried = isLeaving(self) && !slices.ContainsFunc(g.Target, unsuited)
@@ -400,7 +402,7 @@ func (r *Reconciler) suited(t target, g *catalog.Group, s *consensus.Status) tar
 
 // isCurrent reports whether this node's copy of the catalog still has the record of a group.
 func (r *Reconciler) isCurrent(l *ledGroup) bool {
-	c := r.Catalog.Current()
+	c := r.Catalog.CurrentView()
 	if c == nil || c.ID() != l.of {
 		return false
 	}
@@ -511,7 +513,7 @@ func (r *Reconciler) mayLead(id ident.NodeID) bool {
 	if !r.stays(id) || r.Health.DiskFull(id) || r.Health.Slow(id) {
 		return false
 	}
-	c := r.Catalog.Load()
+	c := r.Catalog.View()
 	if c == nil {
 		return false
 	}
@@ -521,7 +523,7 @@ func (r *Reconciler) mayLead(id ident.NodeID) bool {
 
 // nodeName returns the name that operators see for a node.
 func (r *Reconciler) nodeName(id ident.NodeID) string {
-	if c := r.Catalog.Load(); c != nil {
+	if c := r.Catalog.View(); c != nil {
 		return c.Names().Of(id)
 	}
 	return id.String()
@@ -529,7 +531,7 @@ func (r *Reconciler) nodeName(id ident.NodeID) string {
 
 // DescribeStep returns the next step of a group that this node leads, and whether it has to wait.
 func (r *Reconciler) DescribeStep(id ident.GroupID, s *consensus.Status) (text string, waits bool) {
-	c := r.Catalog.Load()
+	c := r.Catalog.View()
 	if c == nil {
 		return "", false
 	}

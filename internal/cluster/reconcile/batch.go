@@ -63,7 +63,7 @@ func (b *batch) hold(ctx context.Context) {
 		configs[id] = info.ConfigIndex
 	}
 	caughtUp := b.Router.CatchUp(ctx) == nil
-	c := b.Catalog.Current()
+	c := b.Catalog.CurrentView()
 	records, own := make(map[ident.GroupID]*catalog.Group, len(b.taken)), make([]store.Key, 0, len(b.taken))
 	for i := 0; i < len(b.taken) && caughtUp && c != nil; i++ {
 		if g, exists := c.GroupByID(b.taken[i]); exists && b.fitsBatch(g) {
@@ -212,7 +212,7 @@ func (b *batch) report(ctx context.Context, reports *catalog.Reports) {
 func (b *batch) goOn(id ident.GroupID) {
 	b.batches.done(id)
 	unsettled := true
-	if c := b.Catalog.Current(); c != nil {
+	if c := b.Catalog.CurrentView(); c != nil {
 		g, exists := c.GroupByID(id)
 		unsettled = exists && awaitsLeader(g)
 	}

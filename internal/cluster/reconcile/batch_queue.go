@@ -69,7 +69,7 @@ func (q *batchQueue) forget(g ident.GroupID) {
 // movesInBatch reports whether a batch moves a group. The caller then leaves the group alone.
 func (r *Reconciler) movesInBatch(id ident.GroupID) bool {
 	return r.batches.offer(id, func() bool {
-		c := r.Catalog.Current()
+		c := r.Catalog.CurrentView()
 		info, here := r.Directory.Info(id)
 		if c == nil || !here || !info.Unloaded || info.Leader != 0 && info.Leader != r.ID {
 			return false

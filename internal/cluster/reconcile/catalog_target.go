@@ -15,7 +15,7 @@ import (
 
 // catalogTarget returns the configuration that the catalog's own group should have. The catalog has no record of that
 // group. Its leader computes the configuration from the list of nodes.
-func (r *Reconciler) catalogTarget(c *catalog.Machine, s *consensus.Status) target {
+func (r *Reconciler) catalogTarget(c catalog.View, s *consensus.Status) target {
 	limits, _ := planner.FromSettings(c.Settings(), r.Limits)
 	t := catalogTarget(c, s, r.Peers.Hears, func(voter consensus.MemberID, answers bool) bool {
 		return r.silent.note(s.Term, voter, answers, r.Exec.Now()) > limits.StuckAfter
@@ -26,16 +26,19 @@ func (r *Reconciler) catalogTarget(c *catalog.Machine, s *consensus.Status) targ
 	return t
 }
 
-// catalogTarget makes every registered node a member and some of them voters. A node whose member has not caught up is not
+// catalogTarget makes every holder a member and some of them voters. A node whose member has not caught up is not
 // chosen as a new voter while another one is ready. lost reports whether a voter has not answered for too long, although
 // its node is there.
-func catalogTarget(c *catalog.Machine, s *consensus.Status, hears func(ident.NodeID) bool, lost func(voter consensus.MemberID, answers bool) bool) target {
+func catalogTarget(
+	c catalog.View, s *consensus.Status, hears func(ident.NodeID) bool,
+	lost func(voter consensus.MemberID, answers bool) bool,
+) target {
 	nodes := c.Nodes()
 	candidates := make([]placement.Node, 0, len(nodes))
 	memberOf := make(map[ident.NodeID]ident.MemberID, len(nodes))
-	t := target{sizedByNodes: true}
+	t := target{sizedByNodes: true, provisional: awaitsHolders(nodes, hears)}
 	for _, node := range nodes {
-		if node.Member == 0 || node.State == placement.Dead {
+		if !node.HoldsTable() || node.State == placement.Dead {
 			continue
 		}
 		memberOf[node.ID] = node.Member
@@ -97,6 +100,19 @@ func catalogTarget(c *catalog.Machine, s *consensus.Status, hears func(ident.Nod
 		}
 	}
 	return t
+}
+
+// awaitsHolders reports whether too few holders are active for three voters, and a subscriber is about to become one.
+func awaitsHolders(nodes []catalog.Node, hears func(ident.NodeID) bool) bool {
+	holders, subscribers := 0, 0
+	for _, node := range nodes {
+		if node.HoldsTable() && node.InService() {
+			holders++
+		} else if node.Subscribes && node.State == placement.Active && hears(node.ID) {
+			subscribers++
+		}
+	}
+	return holders < 3 && subscribers > 0
 }
 
 // votersAwaitingThird returns the two voters that are left while a third node runs and is about to vote, or else nil. A node whose member

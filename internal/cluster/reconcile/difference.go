@@ -29,9 +29,10 @@ type hosted interface {
 type differences struct {
 	node  ident.NodeID
 	host  hosted
-	copy  *catalog.Machine // the one that was compared last
+	copy  catalog.View     // the one that was compared last
 	index uint64           // everything up to here was compared
 	allAt time.Time        // when to compare everything again
+	seen  catalog.Position // nothing newer was compared
 	lacks bool             // the copy may lack removals of members here, see catalog.Machine.Lacks
 }
 
@@ -46,8 +47,14 @@ type toDo struct {
 	lacks   bool             // see differences
 }
 
+// mayFollow reports whether a view is new enough. The copy that a subscriber's view replaces goes on for a moment. The
+// view lacks the records of members that were started in that time, so they would be deleted.
+func (d *differences) mayFollow(c catalog.View) bool {
+	return d.copy == nil || c == d.copy || !c.Partial() || c.Reaches(d.seen) || c.Restored() != d.copy.Restored()
+}
+
 // look returns what the node has to start and remove now. The caller must do that, or call failed.
-func (d *differences) look(c *catalog.Machine, now time.Time) toDo {
+func (d *differences) look(c catalog.View, now time.Time) toDo {
 	changed, _, index, complete := c.Changes(d.index)
 	if c != d.copy || !complete || !now.Before(d.allAt) {
 		return d.compareAll(c, now)
@@ -68,7 +75,7 @@ func (d *differences) look(c *catalog.Machine, now time.Time) toDo {
 	return do
 }
 
-func (d *differences) compareAll(c *catalog.Machine, now time.Time) toDo {
+func (d *differences) compareAll(c catalog.View, now time.Time) toDo {
 	do := toDo{all: true, lacks: d.lacks}
 	index, unknown := c.Index(), c.NextGroup() // read these first, so that the next look finds later changes
 	members := d.host.Hosted()
@@ -87,11 +94,12 @@ func (d *differences) compareAll(c *catalog.Machine, now time.Time) toDo {
 		if info.Group.IsCatalog() || info.Group >= unknown {
 			continue
 		}
+		mayExist := c.MayExist(info.Group) // first, because another node may have the group adopted at any moment
 		g, exists := c.GroupByID(info.Group)
 		if _, ended := c.Ended(info.Group); !exists && ended {
 			continue
 		}
-		if !exists && c.MayExist(info.Group) {
+		if !exists && mayExist {
 			do.adopt = append(do.adopt, info)
 			continue
 		}
@@ -103,7 +111,7 @@ func (d *differences) compareAll(c *catalog.Machine, now time.Time) toDo {
 
 // unlike returns the groups that lack a member here, and those whose member here is not just the one in their target, both by GroupID. There may be a million
 // others, so it asks the host nothing about them.
-func (d *differences) unlike(c *catalog.Machine, members []engine.Hosted) (missing, others []ident.GroupID) {
+func (d *differences) unlike(c catalog.View, members []engine.Hosted) (missing, others []ident.GroupID) {
 	var places ident.GroupIndex // one more than those in members
 	for i, m := range members {
 		places.Set(m.Group, uint32(i+1))
@@ -136,7 +144,7 @@ func (d *differences) failed(next time.Time) {
 
 // compare adds what has to be done for one group.
 func (do *toDo) compare(node ident.NodeID, id ident.GroupID, g *catalog.Group, exists bool, info engine.Info, here bool) {
-	if here && !id.IsCatalog() && (!exists || dispensable(g, info.Member)) {
+	if here && !id.IsCatalog() && (!exists || g.Releases(info.Member)) {
 		do.remove = append(do.remove, info)
 		here = false // another member of the group may start in its place
 	}
@@ -156,24 +164,6 @@ func (do *toDo) compare(node ident.NodeID, id ident.GroupID, g *catalog.Group, e
 	} else if m, ok := catalog.MemberOn(g.Configured(), node); ok && !here {
 		do.start = append(do.start, specOf(g, m))
 	}
-}
-
-// dispensable reports whether a member may be deleted. It must be in neither the target nor the configuration, and a leader
-// must have reported a configuration since the member got its id. A target alone is not enough: until the group has reached
-// it, the member may still vote. The newest target need not be reached: a node that gets another member of the group must
-// first delete the old one.
-func dispensable(g *catalog.Group, id ident.MemberID) bool {
-	if uint64(id) >= g.SettledNext {
-		return false
-	}
-	for _, list := range [][]catalog.Member{g.Target, g.Configured()} {
-		for _, m := range list {
-			if m.ID == id {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 func specOf(g *catalog.Group, m catalog.Member) engine.Spec {

@@ -42,16 +42,17 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 	for {
 		wait := compareAllEvery
 		changed, caughtUp := r.Catalog.Changed(), r.caughtUp.Load()
-		if c := r.Catalog.Current(); c != nil && c.Reaches(floor.last) {
+		if c := r.Catalog.CurrentView(); c != nil && c.Reaches(floor.last) && d.mayFollow(c) {
 			d.lacks = floor.lackedBy(c)
 			confirms := caughtUp && r.Lifecycle.Trust() != damage.TrustNew
 			if confirms {
 				d.failed(r.Exec.Now()) // so that everything is compared
 			}
 			do := d.look(c, r.Exec.Now())
+			d.seen = c.Seen()
 			r.Router.ForgetSessions(do.gone)
 			if do.all {
-				r.Router.ForgetUnused(c)
+				r.Router.ForgetUnused(r.Catalog.Current())
 			}
 			told := r.tell(ctx, c, do) // first, because other nodes may wait for it
 			if floor, err = r.hostAsListed(ctx, c, do, floor); err == nil && confirms {
@@ -64,7 +65,7 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 				d.failed(r.Exec.Now().Add(hostRetry))
 			}
 			wait = max(time.Millisecond, d.allAt.Sub(r.Exec.Now()))
-		} else if r.Catalog.Load() == nil {
+		} else if r.Catalog.View() == nil {
 			r.Router.ForgetUnused(nil)
 		}
 		if r.Exec.Await(ctx, wait, changed) != nil {
@@ -77,7 +78,7 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 func (r *Reconciler) catchUpOnce(ctx context.Context) {
 	for r.Lifecycle.Trust() != damage.TrustNew {
 		changed := r.Catalog.Changed()
-		if r.Catalog.Current() != nil && r.Router.CatchUp(ctx) == nil {
+		if r.Catalog.CurrentView() != nil && r.Router.CatchUp(ctx) == nil {
 			r.caughtUp.Store(true)
 			r.Catalog.Changes.Raise()
 			return
@@ -89,7 +90,7 @@ func (r *Reconciler) catchUpOnce(ctx context.Context) {
 }
 
 // confirmRecorded calls AllRecorded, and returns the new floor. A store that was set back has forgotten the last removals.
-func (r *Reconciler) confirmRecorded(c *catalog.Machine, floor removals) (removals, error) {
+func (r *Reconciler) confirmRecorded(c catalog.View, floor removals) (removals, error) {
 	if r.Lifecycle.Trust() == damage.TrustNone {
 		next := floor.at(c, c.Seen())
 		if err := r.saveReconciled(next); err != nil {
@@ -107,10 +108,10 @@ type removals struct {
 }
 
 // lackedBy reports whether a copy of the catalog may lack removals.
-func (r removals) lackedBy(c *catalog.Machine) bool { return c.Lacks(r.last) || c.Lacks(r.former) }
+func (r removals) lackedBy(c catalog.View) bool { return c.Lacks(r.last) || c.Lacks(r.former) }
 
 // at returns the removals after another one, when this node has seen a position of its copy of the catalog.
-func (r removals) at(c *catalog.Machine, seen catalog.Position) removals {
+func (r removals) at(c catalog.View, seen catalog.Position) removals {
 	if c.Lacks(r.last) {
 		r.former = r.last
 	}
@@ -145,7 +146,7 @@ func (r *Reconciler) saveReconciled(done removals) error {
 }
 
 // hostAsListed starts and removes members. It returns the new floor, which is what ReconciledKey has.
-func (r *Reconciler) hostAsListed(ctx context.Context, c *catalog.Machine, do toDo, floor removals) (removals, error) {
+func (r *Reconciler) hostAsListed(ctx context.Context, c catalog.View, do toDo, floor removals) (removals, error) {
 	seen := c.Seen() // at least as new as anything that the differences come from
 	if len(do.remove) > 0 && seen != floor.last {
 		// This must be durable before the first removal.
@@ -171,6 +172,11 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c *catalog.Machine, do to
 	}
 	for _, g := range do.unfence {
 		if err := r.Control.Unfence(g); err != nil {
+			return floor, err
+		}
+	}
+	if len(do.start) > 0 {
+		if err := r.BeforeStart(ctx); err != nil {
 			return floor, err
 		}
 	}

@@ -10,6 +10,7 @@
 package reconcile
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -55,6 +56,8 @@ type Config struct {
 	CallTimes *CallTimes
 	// CatalogChanged is called with this node's copy after it has changed. It must not block.
 	CatalogChanged func(*catalog.Machine)
+	// BeforeStart must succeed before members start.
+	BeforeStart func(context.Context) error
 	// AllRecorded is called when the host has every member that the catalog listed for it before the node started, unless the host
 	// has damage.TrustNew.
 	AllRecorded func() error

@@ -23,7 +23,7 @@ const (
 )
 
 // seedSources returns for each node the groups whose seeds it may have. They are those of the members that join a group which fits into a batch.
-func (r *Reconciler) seedSources(c *catalog.Machine, starts []engine.Spec) map[ident.NodeID][]ident.GroupID {
+func (r *Reconciler) seedSources(c catalog.View, starts []engine.Spec) map[ident.NodeID][]ident.GroupID {
 	sources := make(map[ident.NodeID][]ident.GroupID)
 	for i := range starts {
 		g, exists := c.GroupByID(starts[i].Group)

@@ -132,7 +132,7 @@ func (r *Reconciler) transferNext(ctx context.Context, count int) bool {
 // active, the catalog tells of its return.
 func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 	active := func() bool {
-		c := r.Catalog.Current()
+		c := r.Catalog.CurrentView()
 		if c == nil {
 			return false
 		}
@@ -155,7 +155,7 @@ func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 		for r.Exec.Sleep(ctx, preferredRetry) && active() && !due() {
 		}
 		r.awaited.Delete(id)
-		if c := r.Catalog.Current(); c != nil && ctx.Err() == nil && due() {
+		if c := r.Catalog.CurrentView(); c != nil && ctx.Err() == nil && due() {
 			for g := range c.EachGroup() {
 				if g.Preferred == id && r.Leads(g.ID) {
 					r.queue.add(g.ID, r.Exec.Now())
@@ -167,7 +167,7 @@ func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 
 // drainWaitsFor reports whether this node drains, and another one that should take leaderships from it is slow.
 func (r *Reconciler) drainWaitsFor(preferred ident.NodeID) bool {
-	c := r.Catalog.Load()
+	c := r.Catalog.View()
 	if c == nil || preferred == r.ID || !r.Health.Slow(preferred) {
 		return false
 	}

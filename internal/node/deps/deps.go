@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/admin/undo"
@@ -24,6 +25,10 @@ import (
 type Node struct {
 	// RunsTwice makes the callers of this node run each function of group.Atomically twice.
 	RunsTwice bool
+	// Holders is optional. It lowers how many nodes hold the catalog's table, so that small fleets have subscribers.
+	Holders int
+	// Routes is optional. It replaces the cache of leaders, for example by a tiny one.
+	Routes *cache.Table
 	// Exec is what the node runs on.
 	Exec scheduler.Exec
 	// Rand returns a number in [0,n): it spreads retries and picks whom to ask.

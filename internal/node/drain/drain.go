@@ -46,7 +46,7 @@ type Drainer struct {
 func (d *Drainer) While(
 	ctx context.Context, how catalog.Departure, look func(p view.DrainProgress, changed bool) error,
 ) error {
-	if _, hosted := d.Directory.Info(d.Catalog.Group()); !hosted {
+	if !d.Bootstrap.WasActivated() {
 		return nil // the node was never active
 	}
 	d.Bootstrap.Leaving()
@@ -66,6 +66,9 @@ func (d *Drainer) While(
 	for {
 		changed := d.Catalog.Changed()
 		p, err := api.Ask(ctx, d.Questions, api.DrainProgress, api.About{Node: d.ID.String()})
+		if d.Catalog.Subscribes() && errors.Is(err, context.DeadlineExceeded) { // no holder answers now
+			p, err = last, nil
+		}
 		if err != nil {
 			return err
 		}
@@ -99,14 +102,14 @@ func (d *Drainer) announce(ctx context.Context, how catalog.Departure) error {
 func (d *Drainer) listedState(ctx context.Context) (listed, drained bool, err error) {
 	for tries := 0; ; tries++ {
 		known := false
-		if c := d.Catalog.Load(); c != nil {
+		if c := d.Catalog.View(); c != nil {
 			var node catalog.Node
 			if node, known = c.Node(d.ID); known && node.State != placement.Inactive {
 				return true, false, nil
 			}
 		}
 		err := d.Router.CatchUp(ctx)
-		if c := d.Catalog.Load(); c != nil && (err == nil || known) {
+		if c := d.Catalog.View(); c != nil && (err == nil || known) {
 			node, ok := c.Node(d.ID)
 			return ok, ok && node.State == placement.Inactive, nil
 		}
@@ -162,7 +165,7 @@ func (d *Drainer) ForStop(ctx context.Context, progress func(view.DrainProgress)
 		}
 		return nil
 	}
-	if d.Catalog.Load() != nil && !d.othersActive() {
+	if d.Catalog.View() != nil && !d.othersActive() {
 		d.Log.Info("members stay here and resume with the node: no other node is active")
 		return nil
 	}
@@ -181,7 +184,7 @@ func (d *Drainer) ForStop(ctx context.Context, progress func(view.DrainProgress)
 // othersActive reports whether there is another node that could take members and votes, now or soon. Gossip may lose a
 // node for a moment, and then the node is suspect for a while.
 func (d *Drainer) othersActive() bool {
-	c := d.Catalog.Load()
+	c := d.Catalog.View()
 	if c == nil {
 		return true // nothing is known
 	}

@@ -73,7 +73,7 @@ type leave struct {
 // more replicas are left, so it waits a millisecond for each of them.
 func (l *leave) pause(ctx context.Context) bool {
 	for waited := leaveRetry; l.Exec.Sleep(ctx, leaveRetry); waited += leaveRetry {
-		c := l.Catalog.Current()
+		c := l.Catalog.CurrentView()
 		if c == nil || l.reported == nil {
 			return true
 		}
@@ -89,9 +89,9 @@ func (l *leave) pause(ctx context.Context) bool {
 func (l *leave) step(ctx context.Context) error {
 	ctx, cancel := l.Exec.WithTimeout(ctx, leaveStepTimeout)
 	defer cancel()
-	c := l.Catalog.Current()
+	c := l.Catalog.CurrentView()
 	if c == nil {
-		if len(l.Directory.Hosted()) == 0 {
+		if len(l.Directory.Hosted()) == 0 && !l.Catalog.Subscribes() {
 			return l.withdraw(ctx)
 		}
 		return errNoCopy
@@ -175,7 +175,7 @@ func (l *leave) drain(ctx context.Context, me *catalog.Node) error {
 
 // replicas counts the replicas on this node. Those of ended groups only answer retries, and count only while they have
 // effects.
-func (l *leave) replicas(c *catalog.Machine) (count int) {
+func (l *leave) replicas(c catalog.View) (count int) {
 	for _, h := range l.Directory.Hosted() {
 		if e, ended := c.Ended(h.Group); !h.Group.IsCatalog() && (!ended || e.Effects) {
 			count++
@@ -186,7 +186,7 @@ func (l *leave) replicas(c *catalog.Machine) (count int) {
 
 // answersRetries reports whether a group has ended here within retryWindow, and has no majority without the nodes that
 // drain.
-func (l *leave) answersRetries(c *catalog.Machine) bool {
+func (l *leave) answersRetries(c catalog.View) bool {
 	if l.emptyAt.IsZero() {
 		l.emptyAt = l.Exec.Now()
 	}
@@ -213,7 +213,10 @@ var errVotes = errors.New("no other node has taken over its vote in the catalog"
 
 // checkVote returns nil if this node does not vote in the catalog. Its removal from the list is committed after that
 // configuration.
-func (l *leave) checkVote(ctx context.Context, c *catalog.Machine) error {
+func (l *leave) checkVote(ctx context.Context, c catalog.View) error {
+	if me, _ := c.Node(l.ID); c.Partial() && !me.HoldsTable() && l.Bootstrap.Feed.Released(ctx) {
+		return nil
+	}
 	status, err := l.Directory.Status(ctx, c.ID())
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
@@ -26,6 +27,7 @@ type Outcomes struct {
 	failurerate.Tally
 	Exec    *scheduler.Scope
 	Catalog *catalog.Local
+	Routes  *cache.Table
 	Metrics *Metrics
 }
 
@@ -91,11 +93,7 @@ func (o *Outcomes) CountRefusal(r quota.Refused) {
 		o.Metrics.causes.WithLabelValues(string(failurerate.Rate)).Add(float64(r.Count))
 		return
 	}
-	c := o.Catalog.Load()
-	if c == nil {
-		return
-	}
-	if _, exists := c.Find(r.Group); !exists {
+	if !o.exists(r.Group) {
 		return
 	}
 	cause := failurerate.Share
@@ -168,4 +166,16 @@ func isAnswer(err error) bool {
 // isArchived reports whether a call has named an archive. Of catalog.ErrArchived, only ErrRefused and the text arrive from other nodes.
 func isArchived(err error) bool {
 	return errors.Is(err, catalog.ErrRefused) && strings.Contains(err.Error(), "is archived: ")
+}
+
+// exists reports whether this node knows that a name has a group.
+func (o *Outcomes) exists(name string) (exists bool) {
+	if c := o.Catalog.Load(); c != nil {
+		_, exists = c.Find(name)
+	} else if v := o.Catalog.View(); v != nil {
+		_, own := v.Group(name)
+		_, called := o.Routes.Get(name)
+		exists = own || called
+	}
+	return exists
 }

@@ -43,6 +43,16 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return s.Scanner.Serve(ctx, op, body)
 	case rpc.OpIndexRead:
 		return s.Indexes.Serve(ctx, body)
+	case rpc.OpObjects:
+		return rpc.Handle(body, rpc.With(ctx, s.Indexes.ServeObjects))
+	case rpc.OpFeed:
+		return rpc.Handle(body, rpc.With(ctx, s.Bootstrap.Feed.Serve))
+	case rpc.OpRecords:
+		return s.Router.ServeRecords(ctx, body)
+	case rpc.OpFind:
+		return rpc.Handle(body, rpc.Infallible(s.Router.ServeFind))
+	case rpc.OpNeeded:
+		return rpc.Handle(body, rpc.With(ctx, s.Inspector.ServeNeeded))
 	case rpc.OpCallers:
 		return rpc.Perform(ctx, body, s.Homes.Receive)
 	case rpc.OpPast:
@@ -121,6 +131,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 			return nil, fmt.Errorf("node %s: %w", s.Name, group.ErrNoMember)
 		}
 		if answer := s.Questions[r.Question]; answer != nil {
+			ctx, cancel := r.Context(ctx, s.Exec)
+			defer cancel()
 			return rpc.Encoded(answer(ctx, r.About))
 		}
 	}

@@ -78,6 +78,8 @@ type HostConfig struct {
 	OnDiskFailure func(error)
 	// Links gets what the heartbeats show of the network. Default: a table of its own.
 	Links *links.Table
+	// Fleet has what a member of the catalog cannot tell, because some nodes only subscribe. It may be nil.
+	Fleet liveness.Fleet
 	// Unreached returns the nodes that calls have failed to reach, and those that gossip has lost. It must not block.
 	Unreached func() (failed, lost []ident.NodeID)
 	// OnSynced is called when another node reports how far its log is synced, see wal.Log.Synced. It must not block.

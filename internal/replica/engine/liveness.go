@@ -47,7 +47,7 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	if p := h.peers.Of(from); p.Stopping && p.Boot != boot {
 		h.noteRestart()
 	}
-	if beat.Asks && h.fewLinks.Load() {
+	if beat.Asks && h.mesh.FewLinks() {
 		h.peers.Answer(from, now)
 	}
 	known, returned, restarted := h.peers.Receive(from, boot, &beat, whole, now)
@@ -93,6 +93,7 @@ func (h *Host) SendHeartbeats() {
 	if err := h.wal.Err(); err != nil {
 		h.diskFailed(err) // an idle node would otherwise count as healthy until its next write
 	}
+	h.Health.updateMesh()
 	wall, now := h.exec.Now().UnixNano(), h.exec.Monotonic() // together: a pause between them would shift the groups' time
 	round := h.Health.peers.Check(now, &h.Clock.agreed)
 	h.Health.checkLinks(now, &round)
@@ -102,10 +103,13 @@ func (h *Host) SendHeartbeats() {
 			l.call(func() { l.down = round.Down })
 		}
 	}
-	agreed := h.Clock.agreed.FollowRound(now, wall, &round, h.catalog().largeCatalog(), h.Health.fewLinks.Load())
+	agreed := h.Clock.agreed.FollowRound(now, wall, &round, &h.Health.mesh)
 	h.Health.stalled.Store(h.Health.DiskHangs())
 	cause, own := h.Health.judgeSpeed(now, round.Vitals)
 	h.Health.watchDoubtful(now, own)
+	if cause == liveness.SlowDisk && h.catalog() == nil {
+		h.Maintenance.ProbeDisk() // in place of Health.probeDisk
+	}
 	if h.Health.mayBeHeard() {
 		heartbeat := h.heartbeat(wall, cause, own)
 		heartbeat.Agreed = agreed

@@ -307,7 +307,6 @@ func (l *eventLoop) tickAwake() {
 		if m.sleepsEarly() {
 			m.core.SleepEarly(early)
 		}
-		m.peers.review(m)
 		m.allowQuiet()
 		m.core.Tick(now)
 		m.handover.Check(m.core, m.host.exec)

@@ -26,7 +26,7 @@ func (p *peerNodes) count(m *member) {
 		p.of = m.core.Configuration()
 	}
 	counted := p.of
-	if m.needsOnlyVoters() {
+	if m.spec.Group.IsCatalog() && p.of != nil && liveness.LeftToMesh(p.of) { // see updateMesh
 		counted = &consensus.Configuration{Voters: p.of.Voters, Outgoing: p.of.Outgoing}
 	}
 	if now := routes.Others(counted, m.host.node); !slices.Equal(now, p.nodes) {
@@ -35,44 +35,23 @@ func (p *peerNodes) count(m *member) {
 	}
 }
 
-// review counts the peers of a catalog's member again if it has begun or ceased to need only the voters.
-func (p *peerNodes) review(m *member) {
-	if !m.spec.Group.IsCatalog() || uint64(m.spec.Group) != m.host.newestCatalog.Load() {
-		return
+// updateMesh has the mesh count the nodes that the catalog's member does not. All nodes are linked during an upgrade,
+// because one that recovers the catalog then must not raise the cluster version without hearing all others.
+func (h *Health) updateMesh() {
+	var config *consensus.Configuration
+	if m := h.catalog(); m != nil {
+		config = m.info.Load().Config
 	}
-	if few := m.needsOnlyVoters(); m.host.Health.fewLinks.Swap(few) != few {
-		p.count(m)
-	}
-}
-
-// needsOnlyVoters reports whether a member is a learner of a large catalog, and need not hear the other learners.
-func (m *member) needsOnlyVoters() bool {
-	return m.spec.Group.IsCatalog() && m.running() && m.allowsFewLinks(m.core.Configuration()) &&
-		!m.core.Configuration().IsVoter(m.core.ID())
-}
-
-// allowsFewLinks is for a catalog's member. It is false during an upgrade, because a node that recovers the catalog
-// then must not raise the cluster version without hearing all nodes.
-func (m *member) allowsFewLinks(c *consensus.Configuration) bool {
-	return liveness.ExceedsFullMesh(c) && feature.FewLinks.In(m.applier.Rules()) && m.hasNewestRules()
-}
-
-// largeCatalog returns the configuration of a catalog's member if it allows few links, and else nil. m may be nil.
-// Any goroutine may call it.
-func (m *member) largeCatalog() *consensus.Configuration {
-	if m == nil {
-		return nil
-	}
-	if c := m.info.Load().Config; c != nil && m.allowsFewLinks(c) {
-		return c
-	}
-	return nil
+	rules := h.fleetRules()
+	allowsFew := feature.FewLinks.In(rules) && !feature.CanRise(rules, h.config.Rules)
+	now, before := h.mesh.Update(h.node, config, h.config.Fleet, allowsFew)
+	h.peers.Count(now, before, h.exec.Monotonic)
 }
 
 // watchDoubtful exchanges heartbeats with the nodes that may be down or behind a broken link, so that calls to them
 // fail quickly or find a relay. A node that is short of CPU ignores hearsay, as more heartbeats would add to that.
 func (h *Health) watchDoubtful(now int64, own liveness.Vitals) {
-	if !h.fewLinks.Load() || h.config.Unreached == nil {
+	if !h.mesh.FewLinks() || h.config.Unreached == nil {
 		return
 	}
 	failed, lost := h.config.Unreached()
@@ -83,7 +62,7 @@ func (h *Health) watchDoubtful(now int64, own liveness.Vitals) {
 	if len(doubtful) == 0 {
 		return
 	}
-	for _, node := range routes.Others(h.catalog().largeCatalog(), h.node) {
+	for _, node := range h.mesh.Others() {
 		if slices.Contains(doubtful, node) {
 			h.peers.Watch(node, now)
 		}

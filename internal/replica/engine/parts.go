@@ -47,9 +47,9 @@ type Health struct {
 	reserve      reserve.Reserve
 	restartUntil atomic.Int64 // monotonic; see member.hurryElection
 	stopping     atomic.Bool  // see Host.AnnounceStop
-	fewLinks     atomic.Bool  // see member.needsOnlyVoters
-	transfers    atomic.Bool  // see AnnounceTransfers
-	stalled      atomic.Bool  // DiskHangs at the last heartbeat, so that calls need not read the clock
+	mesh         liveness.Mesh
+	transfers    atomic.Bool // see AnnounceTransfers
+	stalled      atomic.Bool // DiskHangs at the last heartbeat, so that calls need not read the clock
 }
 
 // Versions knows which releases and which builds of the program the nodes run.

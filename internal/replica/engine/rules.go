@@ -17,8 +17,8 @@ func (m *member) nextRules() uint8 {
 	if now >= known {
 		return 0
 	}
-	if catalog := h.catalog(); catalog != nil && !m.spec.Group.IsCatalog() {
-		known = min(known, catalog.applier.Rules()) // all nodes have said that they know its rules, also those that are not heard now
+	if h.followsCatalog() && !m.spec.Group.IsCatalog() {
+		known = min(known, h.fleetRules()) // all nodes have said that they know these, also those that are not heard now
 	} else {
 		for _, node := range routes.Others(m.core.Configuration(), h.node) {
 			known = min(known, h.Health.peers.Of(node).Rules)
@@ -26,6 +26,7 @@ func (m *member) nextRules() uint8 {
 	}
 	if m.spec.Group.IsCatalog() { // all nodes will follow it, and a catalog that was recovered has only one member at first
 		m.host.Health.peers.Each(func(_ ident.NodeID, p liveness.Peer) { known = min(known, p.Rules) })
+		known = h.Health.peers.KnownToAll(known, h.config.Fleet, h.node)
 	}
 	if known <= now {
 		return 0
@@ -69,19 +70,25 @@ func (h *Versions) AwaitsHeartbeats() (awaits bool) {
 // KnowsImplicitSessions reports whether all nodes know implicit sessions, and whether Now is good enough to count their commands.
 func (h *Versions) KnowsImplicitSessions() bool {
 	catalog := h.catalog()
-	return catalog != nil && feature.ImplicitSessions.In(catalog.applier.Rules()) && (h.clock.agreed.Certain() || catalog.info.Load().OnlyVoter)
+	alone := catalog != nil && catalog.info.Load().OnlyVoter
+	return h.FleetHas(feature.ImplicitSessions) && (h.clock.agreed.Certain() || alone)
 }
 
-// FleetHas reports whether the catalog's rules have a feature, which means that all nodes know it. It is false if the catalog has no member here.
+// FleetHas reports whether the catalog's rules have a feature, which means that all nodes know it.
 func (h *Versions) FleetHas(f feature.Feature) bool { return f.In(h.fleetRules()) }
 
-// fleetRules returns the rules of the catalog, 0 if it has no member here.
-func (h *Versions) fleetRules() uint8 {
+// fleetRules returns the rules of the catalog, 0 if this node neither has a member of it nor subscribes.
+func (h *shared) fleetRules() (rules uint8) {
 	if catalog := h.catalog(); catalog != nil {
-		return catalog.applier.Rules()
+		rules = catalog.applier.Rules()
 	}
-	return 0
+	if h.config.Fleet != nil {
+		rules = max(rules, h.config.Fleet.SubscribedRules())
+	}
+	return rules
 }
+
+func (h *shared) followsCatalog() bool { return h.catalog() != nil || h.fleetRules() != 0 }
 
 // KnownRules returns the newest version of the rules that this node knows.
 func (h *Versions) KnownRules() uint8 { return h.config.Rules }
@@ -91,4 +98,4 @@ func (h *Versions) KnownRulesOf(node ident.NodeID) uint8 { return h.health.peers
 
 // Assumes is FleetHas for a feature that every release that can join knows. A node without a catalog can take it for granted.
 // For a newer feature, the caller must cope with a node that refuses it.
-func (h *Versions) Assumes(f feature.Feature) bool { return h.catalog() == nil || h.FleetHas(f) }
+func (h *Versions) Assumes(f feature.Feature) bool { return !h.followsCatalog() || h.FleetHas(f) }

@@ -84,7 +84,7 @@ func (p *Peers) HeardLately(id ident.NodeID) bool {
 		return true
 	}
 	m, known := p.Gossip.Member(id)
-	if c := p.Catalog.Load(); !known && c != nil {
+	if c := p.Catalog.View(); !known && c != nil {
 		if node, listed := c.Node(id); listed {
 			m.Since = time.Unix(0, node.Since)
 		}
@@ -96,7 +96,7 @@ func (p *Peers) HeardLately(id ident.NodeID) bool {
 // so, since a change of state may not have arrived by gossip yet.
 func (p *Peers) Active() []ident.NodeID {
 	var out []ident.NodeID
-	c := p.Catalog.Load()
+	c := p.Catalog.View()
 	listed := func(id ident.NodeID) bool {
 		if c == nil {
 			return false
@@ -128,7 +128,7 @@ func (p *Peers) Addr(id ident.NodeID) (string, bool) {
 
 // ListedAddr returns the address at which a node accepts connections according to the catalog.
 func (p *Peers) ListedAddr(id ident.NodeID) (string, bool) {
-	if c := p.Catalog.Load(); c != nil {
+	if c := p.Catalog.View(); c != nil {
 		if node, ok := c.Node(id); ok && node.Wire != "" {
 			return node.Wire, true
 		}
@@ -149,7 +149,7 @@ func (p *Peers) Processes(id ident.NodeID) []gossip.Member {
 // Name returns the name of a node in the catalog, or "" if the catalog does not list it. It returns false while this
 // node has no copy of the catalog.
 func (p *Peers) Name(id ident.NodeID) (string, bool) {
-	c := p.Catalog.Load()
+	c := p.Catalog.View()
 	if c == nil {
 		return "", false
 	}
@@ -210,7 +210,7 @@ func (p *Peers) Starting(node *catalog.Node) bool {
 // Entering returns how many nodes are becoming active. A node tells its zone when it begins with that. One that has not become active
 // soon after it started does not count.
 func (p *Peers) Entering() (count int) {
-	c := p.Catalog.Load()
+	c := p.Catalog.View()
 	for _, m := range p.Gossip.Members() {
 		if !m.Alive || m.Node == p.Self || m.Zone == "" || m.State != gossip.StateInactive || p.Exec.Now().Sub(m.Since) >= HearWithin {
 			continue

@@ -45,7 +45,8 @@ func (r *Router) mayReadNew(ctx context.Context, name string, gone error) error 
 	var reply LocateReply
 	if errors.Is(gone, protocol.ErrDormant) { // the group has said so, which knows nothing of archives
 		if reply.Archived = hasArchive(r.Catalog.Load(), name); r.Catalog.Load() == nil {
-			if reply, gone = r.Locate(ctx, name); gone != nil && !errors.Is(gone, group.ErrNoGroup) {
+			reply, gone = r.locateAway(ctx, LocateRequest{Name: name})
+			if gone != nil && !errors.Is(gone, group.ErrNoGroup) {
 				return gone
 			}
 		}

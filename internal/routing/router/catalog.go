@@ -129,17 +129,28 @@ func (r *Router) catchUp(ctx context.Context) error {
 	ctx, cancel := r.Exec.WithTimeout(ctx, rpc.AskTimeout)
 	defer cancel()
 	return r.AtLeader(ctx, catalog.GroupName, func(ctx context.Context, route cache.Route) error {
+		if r.Catalog.Subscribes() {
+			return r.Feed.CatchUp(ctx, route.Leader)
+		}
 		index, err := r.readIndex(ctx, route, r.deadline(ctx))
 		if err != nil {
 			return err
 		}
-		return r.Calls.AwaitApplied(ctx, route.Group, index)
+		err = r.Calls.AwaitApplied(ctx, route.Group, index)
+		if r.Catalog.Subscribes() { // the view that has just replaced the copy may be older
+			return ErrNoTable
+		}
+		return err
 	})
 }
 
 // AwaitCopy is like CatchUp, but waits until ctx ends. After a crash, this node first has to replay its log of the
 // catalog, which can take long.
 func (r *Router) AwaitCopy(ctx context.Context) error {
+	if r.Catalog.Subscribes() {
+		_, err := r.Retry(ctx, func(ctx context.Context) ([]byte, error) { return nil, r.CatchUp(ctx) })
+		return err
+	}
 	var index uint64
 	var of ident.GroupID
 	_, err := r.Retry(ctx, func(ctx context.Context) ([]byte, error) {
@@ -178,7 +189,11 @@ func (r *Router) CatchUpBriefly(ctx context.Context) {
 }
 
 // CurrentCatalog returns this node's copy of the catalog with everything that was committed before the call.
+// It fails on a subscriber: use CurrentView, Records or HoldTable there.
 func (r *Router) CurrentCatalog(ctx context.Context) (*catalog.Machine, error) {
+	if r.Catalog.Subscribes() {
+		return nil, ErrNoTable
+	}
 	if err := r.CatchUp(ctx); err != nil {
 		return nil, fmt.Errorf("%w: %w", rpc.ErrNobodyToAsk, err)
 	}
@@ -187,4 +202,16 @@ func (r *Router) CurrentCatalog(ctx context.Context) (*catalog.Machine, error) {
 		return nil, rpc.ErrNobodyToAsk
 	}
 	return c, nil
+}
+
+// CurrentView returns this node's view of the catalog with everything that was committed before the call.
+func (r *Router) CurrentView(ctx context.Context) (catalog.View, error) {
+	if err := r.CatchUp(ctx); err != nil {
+		return nil, fmt.Errorf("%w: %w", rpc.ErrNobodyToAsk, err)
+	}
+	v := r.Catalog.View()
+	if v == nil { // the copy is being replaced
+		return nil, rpc.ErrNobodyToAsk
+	}
+	return v, nil
 }

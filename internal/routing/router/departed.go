@@ -21,7 +21,7 @@ func (r *Router) cachedRoute(name string) (cache.Route, bool) {
 // hasDeparted reports whether a node has left the fleet or was declared dead. A wrong answer only costs a lookup of the
 // leader.
 func (r *Router) hasDeparted(id ident.NodeID) bool {
-	c := r.Catalog.Load()
+	c := r.Catalog.View()
 	if c == nil { // this node only calls groups
 		return !r.Peers.HeardLately(id)
 	}

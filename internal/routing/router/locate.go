@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
@@ -18,15 +20,30 @@ func (r *Router) Locate(ctx context.Context, name string) (LocateReply, error) {
 	if r.Catalog.Load() != nil {
 		return r.LocateHere(ctx, name)
 	}
-	if _, hosted := r.Directory.Info(r.Catalog.Group()); hosted && name == catalog.GroupName {
+	_, hosted := r.Directory.Info(r.Catalog.Group())
+	if (hosted || r.Catalog.Subscribes()) && name == catalog.GroupName {
 		return r.LocateCatalog()
 	}
-	return r.locateAway(ctx, LocateRequest{Name: name})
+	if v := r.Catalog.View(); v != nil {
+		if g, own := v.Group(name); own {
+			return r.replyFor(g)
+		}
+	}
+	reply, err := r.locateAway(ctx, LocateRequest{Name: name})
+	if errors.Is(err, errNoHolder) && name != catalog.GroupName {
+		return r.findAmongAll(ctx, name, err)
+	}
+	return reply, err
 }
 
 // LocateNow is like Locate, but knows every group that was added or removed before the call.
 func (r *Router) LocateNow(ctx context.Context, name string) (LocateReply, error) {
 	if r.Catalog.Load() == nil {
+		if v := r.Catalog.View(); v != nil {
+			if _, own := v.Group(name); own { // the next route must not come from an older record
+				r.CatchUpBriefly(ctx)
+			}
+		}
 		return r.locateAway(ctx, LocateRequest{Name: name, Now: true})
 	}
 	if err := r.CatchUp(ctx); err != nil {
@@ -54,12 +71,12 @@ func (r *Router) LocateEnded(ctx context.Context, name string, id group.CommandI
 	return LocateReply{}, fmt.Errorf("no group %q has ended lately: %w", name, group.ErrNoGroup)
 }
 
-// locateAway asks the active nodes one after another, until one answers.
+// locateAway asks the holders one after another, until one answers.
 func (r *Router) locateAway(ctx context.Context, request LocateRequest) (LocateReply, error) {
-	last := rpc.ErrNobodyToAsk
+	last, subscribers, answered := rpc.ErrNobodyToAsk, r.Catalog.Subscribes(), false
 	request.Archives = true
-	for _, id := range r.Peers.Active() {
-		reply, err := rpc.Decoded[LocateReply](r.Client.Ask(ctx, id, rpc.EncodeRequest(rpc.OpLocate, request)))
+	for _, id := range r.Holders() {
+		reply, err := rpc.Decoded[LocateReply](r.AskHolder(ctx, id, rpc.EncodeRequest(rpc.OpLocate, request), rpc.AskTimeout))
 		if err == nil && reply.Type == "" && reply.Archived {
 			return LocateReply{}, archivedError{request.Name}
 		}
@@ -70,6 +87,15 @@ func (r *Router) locateAway(ctx context.Context, request LocateRequest) (LocateR
 			return LocateReply{}, err
 		}
 		last = fmt.Errorf("%w: %w", rpc.ErrNobodyToAsk, err)
+		_, remote := errors.AsType[*rpc.RemoteError](err)
+		if errors.Is(err, rpc.ErrNotActive) {
+			subscribers = true
+		} else if remote && !errors.Is(err, engine.ErrStopped) {
+			answered = true
+		}
+	}
+	if subscribers && !answered {
+		last = fmt.Errorf("%w: %w", errNoHolder, last)
 	}
 	return LocateReply{}, last
 }
@@ -83,12 +109,19 @@ func (r *Router) LocateCatalog() (LocateReply, error) {
 		reply.Leader, reply.Term = info.Leader, info.Term
 	}
 	reply.Members = r.Peers.Active()
-	if c := r.Catalog.Load(); c != nil {
+	if r.Catalog.Subscribes() {
+		s := r.Catalog.Standing()
+		reply.Members, reply.Leader, reply.Term = r.Holders(), cmp.Or(s.Leader, reply.Leader), 0
+	} else if c := r.Catalog.Load(); c != nil {
 		for _, node := range c.Nodes() {
 			if node.Member != 0 && r.Peers.Hears(node.ID) && !slices.Contains(reply.Members, node.ID) {
 				reply.Members = append(reply.Members, node.ID)
 			}
 		}
+		reply.Members = lastIf(reply.Members, func(id ident.NodeID) bool {
+			node, _ := c.Node(id)
+			return node.Subscribes
+		})
 	}
 	if len(reply.Members) == 0 && reply.Leader == 0 {
 		return reply, rpc.ErrNobodyToAsk
@@ -104,6 +137,11 @@ func (r *Router) LocateHere(ctx context.Context, name string) (LocateReply, erro
 	if err != nil {
 		return LocateReply{}, err
 	}
+	return r.replyFor(g)
+}
+
+func (r *Router) replyFor(g *catalog.Group) (LocateReply, error) {
+	name := g.Name
 	if g.Unused() {
 		return LocateReply{Type: g.Type}, nil
 	}
@@ -150,7 +188,11 @@ func (r *Router) groupNamed(ctx context.Context, name string) (*catalog.Group, e
 	if r.Catalog.Group() != of { // the nodes have told the former catalog
 		return nil, fmt.Errorf("group %q: the catalog was recovered meanwhile: %w", name, rpc.ErrNobodyToAsk)
 	}
-	if c := r.Catalog.Load(); c != nil && (errors.Is(err, group.ErrNoGroup) || err == nil && g.Unused()) {
+	if errors.Is(err, group.ErrNoGroup) || err == nil && g.Unused() {
+		c := r.Catalog.Load()
+		if c == nil {
+			return nil, ErrNoTable
+		}
 		if err := c.Restores().Await(name, ""); err != nil { // else a query would be answered from a new state
 			return nil, fmt.Errorf("%w: %w", err, rpc.ErrNobodyToAsk)
 		}

@@ -126,13 +126,16 @@ func (all *awaitedGroups) found(names []string, groups []ident.GroupID) {
 func (r *Router) askForGroups(ctx context.Context, names []string) {
 	slices.Sort(names) // for the simulator
 	for some := range slices.Chunk(names, maxLookups) {
-		active := r.Peers.Active()
+		active := r.Holders()
 		if len(active) == 0 {
 			return
 		}
 		request := rpc.EncodeRequest(rpc.OpLocate, LocateRequest{Names: some})
-		if reply, err := rpc.Decoded[LocateReply](r.Client.Ask(ctx, active[r.Rand(len(active))], request)); err == nil {
-			r.awaited.found(some, reply.Groups)
+		for _, node := range []ident.NodeID{active[r.Rand(len(active))], active[0]} { // the first may only subscribe
+			if reply, err := rpc.Decoded[LocateReply](r.AskHolder(ctx, node, request, rpc.AskTimeout)); err == nil {
+				r.awaited.found(some, reply.Groups)
+				break
+			}
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (r *Router) withNames(err error) error {
 	if r.Catalog == nil || !strings.Contains(err.Error(), "node ") {
 		return err
 	}
-	if c := r.Catalog.Load(); c != nil && nodeInText.MatchString(err.Error()) {
+	if c := r.Catalog.View(); c != nil && nodeInText.MatchString(err.Error()) {
 		return &namedError{err, c.Names()}
 	}
 	return err

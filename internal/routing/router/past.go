@@ -152,9 +152,10 @@ func (r *Router) lostHere(ctx context.Context, q PastRequest) ([]string, error) 
 		return nil, err
 	}
 	for round := 0; ; round++ {
-		c, err := r.HistoryCatalog(ctx)
-		if err != nil {
-			return nil, err
+		_, err := r.HistoryCatalog(ctx)
+		c := r.Catalog.Load()
+		if err != nil || c == nil {
+			return nil, cmp.Or(err, ErrNoTable)
 		}
 		if len(c.Restores().Incomplete()) > 0 {
 			return nil, fmt.Errorf("a restore is not complete, so objects may be missing: %w", group.ErrNoHistory)
@@ -179,9 +180,9 @@ func (r *Router) lostHere(ctx context.Context, q PastRequest) ([]string, error) 
 var ErrVersionBehind = fmt.Errorf("the fleet has not raised its cluster version yet: try again, and if this lasts, finish the upgrade "+
 	"by starting every node with the new program, or by forgetting it: %w", rpc.ErrNobodyToAsk)
 
-// HistoryCatalog is CurrentCatalog for those who need its histories. A new fleet may not have heard yet which types have one.
-func (r *Router) HistoryCatalog(ctx context.Context) (*catalog.Machine, error) {
-	c, err := r.CurrentCatalog(ctx)
+// HistoryCatalog is CurrentView for those who need histories. A new fleet may not know yet which types have one.
+func (r *Router) HistoryCatalog(ctx context.Context) (catalog.View, error) {
+	c, err := r.CurrentView(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +194,7 @@ func (r *Router) HistoryCatalog(ctx context.Context) (*catalog.Machine, error) {
 
 // DeclareHistories tells the catalog the policies of this build. Without replace, it leaves out the types for which the catalog has any.
 // It asks for less history only if all builds do, see catalog.Machine.WantedHistory.
-func (r *Router) DeclareHistories(ctx context.Context, c *catalog.Machine, replace bool) error {
+func (r *Router) DeclareHistories(ctx context.Context, c catalog.View, replace bool) error {
 	changes := r.UndeclaredHistories(c, replace)
 	if len(changes) == 0 {
 		return nil
@@ -207,7 +208,7 @@ func (r *Router) DeclareHistories(ctx context.Context, c *catalog.Machine, repla
 }
 
 // UndeclaredHistories returns the commands that DeclareHistories would propose.
-func (r *Router) UndeclaredHistories(c *catalog.Machine, replace bool) (changes []*catalog.SetHistory) {
+func (r *Router) UndeclaredHistories(c catalog.View, replace bool) (changes []*catalog.SetHistory) {
 	for _, name := range slices.Sorted(maps.Keys(r.Histories)) {
 		if !replace && c.History(name) != nil {
 			continue

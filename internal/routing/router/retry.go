@@ -86,10 +86,14 @@ func (r *Router) Retry(ctx context.Context, do func(context.Context) ([]byte, er
 	}
 }
 
-// AtCatalog sends a request to a node that has a copy of the catalog. That is this node if it has one, otherwise an
-// active node, which gets timeout to answer. AtCatalog retries, unless the request is not repeatable and may have been
+// AtCatalog sends a request to a node that has a copy of the catalog. That is this node if it has one, otherwise
+// a holder, which gets timeout to answer. AtCatalog retries, unless the request is not repeatable and may have been
 // carried out.
 func (r *Router) AtCatalog(ctx context.Context, request []byte, repeatable bool, timeout time.Duration) ([]byte, error) {
+	ask := r.Client.AskFor
+	if repeatable {
+		ask = r.AskHolder
+	}
 	for tries := 0; ; tries++ {
 		if err := r.Exec.Err(); err != nil {
 			return nil, err
@@ -99,8 +103,8 @@ func (r *Router) AtCatalog(ctx context.Context, request []byte, repeatable bool,
 		if r.Catalog.Load() != nil {
 			body, err = r.Client.Serve(ctx, r.ID, request)
 		} else {
-			for _, id := range r.Peers.Active() {
-				if body, err = r.Client.AskFor(ctx, id, request, timeout); err == nil || !Retriable(err) {
+			for _, id := range r.Holders() {
+				if body, err = ask(ctx, id, request, timeout); err == nil || !Retriable(err) {
 					break
 				}
 				if !repeatable && (errors.Is(err, rpc.ErrNoAnswer) || errors.Is(err, wire.ErrLost)) {
@@ -126,7 +130,7 @@ func (r *Router) Backoff(ctx context.Context, tries int, err error) error {
 	}
 	if errors.Is(err, protocol.ErrEnded) {
 		tries = 0 // the catalog hears of it within milliseconds
-		if r.Catalog.Load() != nil {
+		if r.Catalog.View() != nil {
 			r.CatchUpBriefly(ctx)
 		}
 	}

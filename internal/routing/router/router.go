@@ -76,6 +76,9 @@ type Router struct {
 	RunsTwice bool
 	// Groups uses the router itself, so it is set afterwards, before the first call.
 	Groups Groups
+	// Feed and Role are set in the same way.
+	Feed Feed
+	Role Role
 
 	sessions      sessions
 	fresh         sync.Map // ident.GroupID → freshness
@@ -83,6 +86,8 @@ type Router struct {
 	awaited       awaitedGroups
 	catchUps      catchUps
 	probes        probes
+	searches      searches
+	lastHolder    atomic.Uint64 // the node that has last answered for the catalog
 	tickets       atomic.Uint64 // the last number of a forwarded query
 
 	waiters sync.Pool // of *waiter. It is not global, because a channel belongs to its bubble of testing/synctest
@@ -197,7 +202,7 @@ func (r *Router) locateRoute(ctx context.Context, name string, avoid *backoff) (
 // guess finds the route for the first attempt of a call in what this node has in memory, and adds it to the table. Without a member here, it
 // leads to the preferred leader, and has no term. If that is wrong, the answer corrects the table.
 func (r *Router) guess(name string, avoid *backoff) (cache.Route, bool) {
-	c := r.Catalog.Load()
+	c := r.Catalog.View()
 	if c == nil || !avoid.first() || name == catalog.GroupName {
 		return cache.Route{}, false
 	}

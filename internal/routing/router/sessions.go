@@ -216,6 +216,8 @@ const (
 	// sessionUnused is how long a node keeps its session with a group that it does not call. A group with the default
 	// SessionTTL keeps it equally long.
 	sessionUnused = time.Hour
+	// idleSessions is how many sessions a node without the table keeps if they were not used since its last look.
+	idleSessions = 200_000
 	// freshnessUnused is how long a node keeps a read index for stale queries.
 	freshnessUnused = time.Minute
 )
@@ -238,7 +240,8 @@ func (r *Router) ForgetUnused(c *catalog.Machine) {
 			if calls.since == 0 {
 				calls.since = now
 			}
-			if now-calls.since > int64(sessionUnused) || removed(g) {
+			crowded := c == nil && calls.since != now && len(shard.groups) > idleSessions/sessionShards
+			if now-calls.since > int64(sessionUnused) || crowded || removed(g) {
 				delete(shard.groups, g)
 			}
 		}
@@ -247,6 +250,7 @@ func (r *Router) ForgetUnused(c *catalog.Machine) {
 		}
 		shard.mu.Unlock()
 	}
+	r.searches.forgetNames()
 	old := r.Exec.Now().Add(-freshnessUnused)
 	for g, f := range r.fresh.Range {
 		if f.(freshness).asked.Before(old) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,7 +29,7 @@ const MoveTimeout = 24 * time.Hour
 
 // TimeoutOf returns how long a node works on a request.
 func TimeoutOf(request []byte) time.Duration {
-	if len(request) > 0 && (Operation(request[0]) == OpForwardMove || Operation(request[0]) == OpReadState) {
+	if len(request) > 0 && slices.Contains([]Operation{OpForwardMove, OpReadState, OpQuestion}, Operation(request[0])) {
 		return MoveTimeout
 	}
 	return ServeTimeout

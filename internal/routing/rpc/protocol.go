@@ -97,6 +97,11 @@ const (
 	OpTicketWatch                         // group(8) ticket(16) index(8) sum(16) query: an OpWatch that OpCancelQuery can cancel
 	OpCallers                             // homes.Report: the calls of groups that have entered the fleet at the sender
 	OpRefuseRelease5                      // as OpRefuse, for processes that release 6 still accepts
+	OpFeed                                // feed.Request: a subscriber's changes of the catalog
+	OpRecords                             // catalog.Wanted: an up-to-date excerpt of the table
+	OpFind                                // names: those that have a replica at the receiver
+	OpObjects                             // indexes.ObjectsRequest
+	OpNeeded                              // a NodeID: the redundancy that the fleet awaits from it
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

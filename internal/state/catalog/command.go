@@ -69,6 +69,7 @@ var commandTypes = [...]reflect.Type{
 	35: reflect.TypeFor[*SetHomes](),
 	36: reflect.TypeFor[*addAtHome](),
 	37: reflect.TypeFor[*beginAtHome](),
+	38: reflect.TypeFor[*SetRole](),
 }
 
 // Encode returns the bytes to propose. It refuses a command beyond the limits with

@@ -93,7 +93,7 @@ func (m *Machine) Builds() *appversion.Fleet { return m.builds.Load() }
 
 // Builds returns the builds in this node's copy, nil if it has none. It takes no lock.
 func (l *Local) Builds() *appversion.Fleet {
-	if m := l.Load(); m != nil {
+	if m := l.machine.Load(); m != nil {
 		return m.Builds()
 	}
 	return nil

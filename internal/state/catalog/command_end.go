@@ -67,6 +67,7 @@ func (e *EndGroup) apply(m *Machine, at moment) (func(*coder), error) {
 			next := *ended
 			next.Since, next.Effects = at.time, false
 			m.enterEnded(&next)
+			m.ring.ended(&next)
 		}
 		return nothing, nil
 	}
@@ -130,7 +131,7 @@ func (d *DropEnded) check() error    { return nil }
 func (d *DropEnded) apply(m *Machine, _ moment) (func(*coder), error) {
 	for e, ok := m.ended.Min(); ok && !e.Effects && e.Since <= d.By; e, ok = m.ended.Min() {
 		m.leaveEnded(e)
-		m.ring.group(e.ID)
+		m.ring.ended(e)
 	}
 	return nothing, nil
 }
@@ -152,7 +153,7 @@ func (m *Machine) dropLost() {
 	})
 	for _, e := range lost {
 		m.leaveEnded(e)
-		m.ring.group(e.ID)
+		m.ring.ended(e)
 	}
 }
 

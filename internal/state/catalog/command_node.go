@@ -17,6 +17,7 @@ import (
 // a node that lost its member because it was dead or forgotten gets the one that it still Has,
 // or a new one. A node that registers again was away or has restarted; Returned has that time.
 // A node that an operator has drained does not join: it is draining or inactive, see SetDrain.
+// A known node keeps its role, and a new one subscribes if any other does, see SetRole.
 //
 // Start is changed by compare-and-set. If the registered start is neither Start nor After,
 // nothing changes, and the result is the node as it is. If the registered start is an earlier
@@ -76,6 +77,8 @@ func (r *RegisterNode) apply(m *Machine, at moment) (func(*coder), error) {
 		next = *known
 	} else if len(m.nodes) >= MaxNodes {
 		return nil, refuse(ErrLimit, "%d nodes are registered: forget those that will not return", len(m.nodes))
+	} else {
+		next.Subscribes = m.hasSubscribers() && !m.isFree(r.Has)
 	}
 	switch {
 	case next.State == placement.Inactive:
@@ -282,6 +285,7 @@ func (f *ForgetNode) apply(m *Machine, at moment) (func(*coder), error) {
 // dropNode removes a node that was forgotten.
 func (m *Machine) dropNode(id ident.NodeID) {
 	delete(m.nodes, id)
+	m.head.Store(nil)
 	m.names.Store(nil)
 	m.buildsChanged()
 	m.ring.node(id)

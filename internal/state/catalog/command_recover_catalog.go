@@ -87,7 +87,7 @@ func (r *RecoverCatalog) apply(m *Machine, at moment) (func(*coder), error) {
 	index, seen := m.index, m.seen
 	m.take(img)
 	m.index, m.seen = index, seen
-	m.continueAs(r, at)
+	m.continueAs(r, r.From.Index == 0 && img.version >= headVersion, at)
 	m.ring.reset(at.index)
 	return nothing, nil
 }
@@ -142,11 +142,12 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	m.dropUnused(a.Name) // this is that group, which somebody has used since
 	if a.Ended {
 		m.enterEnded(&Ended{ID: a.Group, Name: a.Name, Type: a.Type, Nodes: nodesOf(byNode(a.Members)), Since: at.time, Effects: true})
-		m.ring.group(a.Group)
+		m.ring.ended(m.endedByID[a.Group])
 		return nothing, nil
 	}
 	// If the same catalog has given the name to both groups, the earlier one had lost it.
-	if other, taken := m.groupNamed(a.Name); taken && !a.Loaded && other.ID < a.Group && other.ID.SameCatalog(a.Group) {
+	other, taken := m.groupNamed(a.Name)
+	if taken && other.ID < a.Group && (!a.Loaded && other.ID.SameCatalog(a.Group) || m.lostTable()) {
 		next := other.copy()
 		next.Name = m.freeName(other.Name, other.ID)
 		m.putGroup(next)

@@ -37,7 +37,7 @@ func (n *Node) fields(c *coder) {
 	c.string(&n.Name, MaxName)
 	c.string(&n.Zone, MaxName)
 	c.int(&n.Weight)
-	enum(c, &n.State)
+	markedState(c, n)
 	c.int64(&n.Since)
 	c.string(&n.Wire, MaxAddress)
 	c.string(&n.Admin, MaxAddress)

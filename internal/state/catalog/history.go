@@ -290,7 +290,7 @@ func (m *Machine) HistoryPolicies(now time.Time) []view.HistoryPolicy {
 
 // HistoryPolicy returns the policy of a type in this node's copy, nil if that has none. It takes no lock.
 func (l *Local) HistoryPolicy(typeName string) *history.Policy {
-	if m := l.Load(); m != nil {
+	if m := l.machine.Load(); m != nil {
 		if h := m.History(typeName); h != nil {
 			return new(h.Policy())
 		}

@@ -23,7 +23,8 @@ func TestHomesAreStoredInAFormatOfTheirOwn(t *testing.T) {
 	f.must(&SetLife{Group: plain.ID, Life: 2})
 
 	b, restored := snapshotOf(t, f.m), New()
-	if err := restored.Restore(bytes.NewReader(b)); err != nil || b[0] != snapshotVersion || !bytes.Equal(snapshotOf(t, restored), b) {
+	err := restored.Restore(bytes.NewReader(b))
+	if err != nil || b[0] != versionWithoutSubscribers || !bytes.Equal(snapshotOf(t, restored), b) {
 		t.Fatalf("format %d: %v", b[0], err)
 	}
 	for name, home := range map[string]string{"plain": "z1", "added": "z2", "begun": "z3", "homeless": ""} {

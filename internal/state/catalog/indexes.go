@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"maps"
+	"math"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
@@ -45,13 +46,16 @@ type indexView struct {
 
 // viewIndexes brings the view up to date. It returns nil if this node has no copy.
 func (l *Local) viewIndexes() *indexView {
-	m := l.Load()
+	m := l.machine.Load()
 	if m == nil {
 		return nil
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	v, last := &indexView{machine: m, next: ident.GroupID(m.nextGroup)}, l.indexes.Load()
+	if m.onlyHead() { // it was stored before any of the replicas here began
+		v.next = math.MaxUint64
+	}
 	if last != nil && last.machine == m && maps.Equal(last.settings, m.settings) {
 		v.settings, v.records = last.settings, last.records
 	} else {
@@ -71,7 +75,7 @@ func (l *Local) Indexes() *globalindex.Records {
 
 // RecentIndexes is Indexes without a lock. It may lack the changes of the entry that is being applied.
 func (l *Local) RecentIndexes() *globalindex.Records {
-	if v := l.indexes.Load(); v != nil && v.machine == l.Load() {
+	if v := l.indexes.Load(); v != nil && v.machine == l.machine.Load() {
 		return v.records
 	}
 	return l.Indexes()
@@ -80,7 +84,7 @@ func (l *Local) RecentIndexes() *globalindex.Records {
 // IndexPolicy returns what an object must follow. It is nil if the copy is older than the group, because it may then lack an index that the group began with.
 func (l *Local) IndexPolicy(typeName string, g ident.GroupID) *globalindex.Policy {
 	v := l.indexes.Load()
-	if v == nil || v.machine != l.Load() || g >= v.next {
+	if v == nil || v.machine != l.machine.Load() || g >= v.next {
 		v = l.viewIndexes()
 	}
 	if v == nil || g >= v.next {

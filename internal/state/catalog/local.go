@@ -21,13 +21,18 @@ const (
 // GroupConfig is how the catalog's group runs. It never sleeps: every node follows it.
 var GroupConfig = group.Config{SleepAfter: -1, MaxCommandBytes: 8 << 20, SnapshotLeast: 1 << 20}
 
-// Local is this node's copy of the catalog, which a member of the catalog's group keeps up to date. The zero value has
-// none yet. It is the group's type: register it with the engine.
+// Local is what this node has of the catalog: a holder's copy, or a subscriber's view. The zero value has
+// neither. It is the group's type: register it with the engine.
 type Local struct {
 	machine  atomic.Pointer[Machine]
 	followed atomic.Uint64
 	next     atomic.Pointer[Machine] // a complete copy of a catalog that this node does not follow yet
 	indexes  atomic.Pointer[indexView]
+
+	copy       atomic.Pointer[Machine] // of this node's member, also while machine is a subscriber's view
+	standing   atomic.Pointer[Standing]
+	registered atomic.Pointer[[]ident.NodeID] // the last result of BeyondMembers
+	switching  sync.Mutex                     // held to replace machine, and to advance a view
 	// Changes is raised when the copy changes, or when the node gets one.
 	Changes scheduler.Signal
 }
@@ -53,27 +58,40 @@ func (l *Local) Current() *Machine {
 	return nil
 }
 
-// publish makes m the copy, unless there is one of a later catalog.
+// publish makes m the copy, unless there is one of a later catalog. It replaces a view of the same catalog only through
+// TakeCopy.
 func (l *Local) publish(m *Machine) {
-	for old := l.machine.Load(); old == nil || old.ID() <= m.ID(); old = l.machine.Load() {
-		if l.machine.CompareAndSwap(old, m) {
-			return
-		}
+	l.switching.Lock()
+	defer l.switching.Unlock()
+	old := l.machine.Load()
+	if old != nil && old.ID() > m.ID() {
+		return
+	}
+	l.copy.Store(m)
+	if old == nil || !old.Partial() || old.ID() < m.ID() {
+		l.machine.Store(m)
 	}
 }
 
-// Drop forgets the copy of a catalog, or of an earlier one. A later one stays.
+// Drop forgets the copy of a catalog, or of an earlier one. A later one stays, and so does a subscriber's view.
 func (l *Local) Drop(id ident.GroupID) {
-	for old := l.machine.Load(); old != nil && old.ID() <= id; old = l.machine.Load() {
-		if l.machine.CompareAndSwap(old, nil) {
-			return
+	l.switching.Lock()
+	defer l.switching.Unlock()
+	for _, place := range [...]*atomic.Pointer[Machine]{&l.machine, &l.copy, &l.next} {
+		if old := place.Load(); old != nil && !old.Partial() && old.ID() <= id {
+			place.CompareAndSwap(old, nil)
 		}
 	}
 }
 
-// Load returns the copy, or nil while the node has none. The copy continues to change, and may later be replaced by
-// another one.
-func (l *Local) Load() *Machine { return l.machine.Load() }
+// Load returns the copy, or nil while the node has none, as on a subscriber. The copy continues to change, and may
+// later be replaced by another one. Code that does not need the whole table uses View.
+func (l *Local) Load() *Machine {
+	if m := l.machine.Load(); m != nil && !m.Partial() {
+		return m
+	}
+	return nil
+}
 
 // Changed returns a channel that is closed by the next change.
 func (l *Local) Changed() scheduler.Event { return l.Changes.Wait() }
@@ -121,8 +139,7 @@ func (m *localMachine) changed() {
 		return
 	}
 	m.publish.Do(func() { m.local.publish(m.machine) })
-	m.local.viewIndexes()
-	m.local.Changes.Raise()
+	m.local.announce()
 }
 
 func (m *localMachine) Apply(meta group.Meta, command []byte) ([]byte, error) {

@@ -21,6 +21,9 @@ type Machine struct {
 	builds    atomic.Pointer[appversion.Fleet]    // derived from nodes, see Builds
 	published atomic.Pointer[map[string]*History] // histories, see History
 	follow    atomic.Pointer[FollowRules]         // derived from settings
+	head      atomic.Pointer[encodedHead]         // a cache, see encodeHead
+
+	part *part // nil unless this is a subscriber's view
 
 	mu sync.RWMutex
 	tables
@@ -123,6 +126,9 @@ func (m *Machine) ApplyUnder(rules int, index uint64, time int64, command []byte
 		return nil, err
 	}
 	m.time, m.untold = max(m.time, at.time), true
+	if !changesOnlyTable(c) {
+		m.head.Store(nil)
+	}
 	return pack(visit)
 }
 
@@ -191,7 +197,7 @@ func (m *Machine) putNode(n *Node) {
 func (m *Machine) putGroup(g *Group) {
 	m.hasHomes = m.hasHomes || g.Home != ""
 	old := m.enterGroup(g)
-	m.ring.group(g.ID)
+	m.ring.record(old, g)
 	m.dropForgotten(old)
 }
 
@@ -291,12 +297,17 @@ func (m *Machine) unlist(g *Group) {
 	}
 }
 
-func (m *Machine) dropGroup(g *Group) {
+// leaveGroup undoes enterGroup.
+func (m *Machine) leaveGroup(g *Group) {
 	m.unlist(g)
 	m.count(g, -1)
 	m.unsettled.Delete(g)
 	add(m.ofType, g.Type, -1)
+}
+
+func (m *Machine) dropGroup(g *Group) {
+	m.leaveGroup(g)
 	m.noteGone(g.ID)
-	m.ring.group(g.ID)
+	m.ring.record(nil, g)
 	m.dropForgotten(g)
 }

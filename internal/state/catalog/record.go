@@ -19,6 +19,9 @@ type Node struct {
 	Gossip      string         // address of its gossip, where others find it after a restart
 	Member      ident.MemberID // its member of the catalog's own group
 	Reason      string         // why it is in its state
+	// Subscribes says that the node has no copy of the table, and follows a feed instead. Its Member then only shows
+	// that it is registered.
+	Subscribes bool
 	// Returned is the log time, in ns since 1970, when the node last registered again after it
 	// had been active. It is 0 if that never happened, or not since the node was drained.
 	Returned int64
@@ -238,4 +241,26 @@ func MemberOn(ms []Member, node ident.NodeID) (Member, bool) {
 		}
 	}
 	return Member{}, false
+}
+
+// concerns reports whether a node may have a member of the group. m may be nil.
+func (m *Membership) concerns(node ident.NodeID) bool {
+	if m == nil {
+		return false
+	}
+	_, listed := (&Group{Membership: m}).MemberOn(node)
+	return listed
+}
+
+// Lists reports whether a member is in the target or in the last reported configuration.
+func (g *Group) Lists(id ident.MemberID) bool {
+	is := func(m Member) bool { return m.ID == id }
+	return slices.ContainsFunc(g.Target, is) || slices.ContainsFunc(g.Configured(), is)
+}
+
+// Releases reports whether a member may be deleted. It must not be listed, and a leader must have reported a
+// configuration since the member got its ID. A target alone is not enough, because the member may vote until the group
+// has reached it. The newest target need not be reached: a node must delete its old member before it gets another.
+func (g *Group) Releases(id ident.MemberID) bool {
+	return uint64(id) < g.SettledNext && !g.Lists(id)
 }

@@ -115,8 +115,24 @@ func (m *Machine) Continues(previous ident.GroupID) bool {
 func (m *Machine) MayExist(id ident.GroupID) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	if m.part != nil {
+		return m.part.stored || uint64(id) >= m.nextGroup || m.part.undecided[id]
+	}
+	return m.mayExist(id)
+}
+
+func (m *Machine) mayExist(id ident.GroupID) bool {
 	return uint64(id) >= m.nextGroup || m.wasLost(id)
 }
+
+// LostTable reports whether this catalog was recovered without any copy of the table, see [Local.WriteHead].
+func (m *Machine) LostTable() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.lostTable()
+}
+
+func (m *Machine) lostTable() bool { return len(m.origin.lost) == 1 && m.origin.lost[0].From == 0 }
 
 // wasLost reports whether a GroupID may have been given by a lost command, and no group with it is known.
 func (m *Machine) wasLost(id ident.GroupID) bool {
@@ -150,6 +166,16 @@ func (m *Machine) Told(node ident.NodeID) bool {
 	return told || m.origin.id == 0
 }
 
+// awaitsNodes reports whether a listed node has not told which groups it hosts.
+func (m *Machine) awaitsNodes() bool {
+	for id := range m.nodes {
+		if !slices.Contains(m.origin.told, uint64(id)) {
+			return true
+		}
+	}
+	return false
+}
+
 func (m *Machine) noteTold(node ident.NodeID) {
 	if at, known := slices.BinarySearch(m.origin.told, uint64(node)); !known && m.origin.id != 0 {
 		m.origin.told = slices.Insert(slices.Clone(m.origin.told), at, uint64(node))
@@ -157,9 +183,12 @@ func (m *Machine) noteTold(node ident.NodeID) {
 }
 
 // continueAs turns the restored state of the previous catalog into the present one. Only the given node has a member of it.
-func (m *Machine) continueAs(r *RecoverCatalog, at moment) {
+func (m *Machine) continueAs(r *RecoverCatalog, onlyHead bool, at moment) {
 	inGroup, next := r.ID.Generation(), uint64(r.ID.FirstGroup(ident.GroupID(m.nextGroup)))
 	lost := append(slices.Clone(m.origin.lost), idRange{m.nextGroup, next})
+	if onlyHead || m.lostTable() && m.awaitsNodes() {
+		lost = []idRange{{0, next}}
+	}
 	m.origin = origin{id: r.ID, from: r.From, lost: lost, gone: m.origin.gone}
 	m.nextGroup = next
 	m.forgetObjects(at)
@@ -168,7 +197,7 @@ func (m *Machine) continueAs(r *RecoverCatalog, at moment) {
 		next := *known
 		next.Member = 0
 		if next.ID == r.Node {
-			next.Member = FirstMember
+			next.Member, next.Subscribes = FirstMember, false
 		}
 		m.nodes[next.ID] = &next
 	}

@@ -22,12 +22,49 @@ type change struct {
 	index uint64
 	group ident.GroupID // 0 if a node changed
 	node  ident.NodeID
+
+	before, after *Membership // whose nodes get the change in their feeds; each may be nil
 }
 
 func newRing(size int) ring { return ring{entries: make([]change, size)} }
 
 func (r *ring) group(id ident.GroupID) { r.add(change{group: id}) }
 func (r *ring) node(id ident.NodeID)   { r.add(change{node: id}) }
+
+// record adds the change of a group's record. old may be nil.
+func (r *ring) record(old, g *Group) {
+	c := change{group: g.ID, after: g.Membership}
+	if old != nil {
+		c.before = old.Membership
+	}
+	r.add(c)
+}
+
+func (r *ring) ended(e *Ended) {
+	members := make([]Member, len(e.Nodes))
+	for i, node := range e.Nodes {
+		members[i].Node = node
+	}
+	r.add(change{group: e.ID, after: &Membership{Target: members, Progress: nobody.Progress}})
+}
+
+// concerning returns the groups of a node that changed after index, including pending changes, and how many changes
+// it has examined.
+func (r *ring) concerning(node ident.NodeID, index uint64) (groups []ident.GroupID, examined int, complete bool) {
+	if index < r.floor || r.pending > len(r.entries) {
+		return nil, 0, false
+	}
+	for ; examined < min(r.next, len(r.entries)); examined++ {
+		c := &r.entries[(r.next-1-examined)%len(r.entries)]
+		if examined >= r.pending && c.index <= index {
+			break
+		}
+		if c.before.concerns(node) || c.after.concerns(node) {
+			groups = append(groups, c.group)
+		}
+	}
+	return groups, examined, true
+}
 
 func (r *ring) add(c change) {
 	slot := &r.entries[r.next%len(r.entries)]

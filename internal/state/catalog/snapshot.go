@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	snapshotVersion = 17
+	snapshotVersion = 18
+	// versionWithoutSubscribers is the format of release 6. It is written while no node subscribes, see SetRole.
+	versionWithoutSubscribers = 17
 	// versionWithoutHomes is the format of release 5. It is written until a group has had a home, see SetHomes.
 	versionWithoutHomes = 16
 	// versionWithoutHistory is the format of release 4. It is written until a type keeps history, see SetHistory.
@@ -45,6 +47,7 @@ type image struct {
 	drains                       []drain
 	histories                    []*History // by type
 	rewind                       Rewind
+	hasHomes                     bool
 	shared                       shared // of an image that was read: the parts that its groups share
 }
 
@@ -61,8 +64,11 @@ func (m *Machine) image() *image {
 		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings), drains: slices.Clone(m.drains)}
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	img.histories, img.rewind = m.sortedHistories(), m.rewind
-	if img.version = versionWithoutBuilds; m.hasHomes {
+	img.version, img.hasHomes = versionWithoutBuilds, m.hasHomes
+	if m.hasSubscribers() {
 		img.version = snapshotVersion
+	} else if m.hasHomes {
+		img.version = versionWithoutSubscribers
 	} else if len(m.histories) > 0 || m.rewind.Number != 0 {
 		img.version = versionWithoutHomes
 	} else if m.hasLives {
@@ -142,6 +148,9 @@ func (img *image) tail(c *coder) {
 		list(c, &img.histories, maxHistories, record[History])
 		img.rewind.fields(c)
 	}
+	if img.version > versionWithoutSubscribers {
+		c.bool(&img.hasHomes)
+	}
 }
 
 // record visits the record that *p points to. When reading, it first creates the record.
@@ -167,6 +176,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tables = next.tables
+	m.head.Store(nil)
 	m.builds.Store(next.builds.Load())
 	m.published.Store(next.published.Load())
 	m.follow.Store(next.follow.Load())
@@ -198,8 +208,28 @@ func readImage(r io.Reader) (*image, error) {
 func (m *Machine) take(img *image) {
 	m.clear()
 	m.shared, m.hasLives = img.shared, img.version > versionWithoutLives
-	m.hasHomes = img.version > versionWithoutHomes
-	m.index, m.seen, m.time, m.nextGroup, m.nextMember, m.origin = img.index, img.index, img.time, img.nextGroup, img.nextMember, img.origin
+	m.hasHomes = img.hasHomes || img.version == versionWithoutSubscribers
+	m.index, m.seen, m.time, m.nextGroup = img.index, img.index, img.time, img.nextGroup
+	m.takeHead(img)
+	m.enterTable(img.table)
+	for _, g := range img.apart {
+		m.enterGroup(g)
+	}
+	for _, e := range img.ended {
+		m.enterEnded(e)
+	}
+	m.unused = img.unused
+	m.unused.Ascend(func(row unusedGroup) bool {
+		add(m.ofType, row.spec.Type, 1)
+		return true
+	})
+}
+
+// takeHead replaces all that is not a part of the table.
+func (m *Machine) takeHead(img *image) {
+	m.nextMember, m.origin = img.nextMember, img.origin
+	m.nodes, m.settings = make(map[ident.NodeID]*Node), make(map[string]string)
+	m.names.Store(nil)
 	for _, n := range img.nodes {
 		m.nodes[n.ID] = n
 	}
@@ -215,18 +245,6 @@ func (m *Machine) take(img *image) {
 		}
 	}
 	m.buildsChanged()
-	m.enterTable(img.table)
-	for _, g := range img.apart {
-		m.enterGroup(g)
-	}
-	for _, e := range img.ended {
-		m.enterEnded(e)
-	}
-	m.unused = img.unused
-	m.unused.Ascend(func(row unusedGroup) bool {
-		add(m.ofType, row.spec.Type, 1)
-		return true
-	})
 	for _, s := range img.settings {
 		m.settings[s.key] = s.value
 	}

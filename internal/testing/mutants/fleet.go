@@ -79,13 +79,13 @@ var fleetMutants = []Mutant{
 		CaughtBy: fleetSeeds,
 	},
 	{
-		Name: "member-deleted-before-its-group-has-settled", Hazard: 7, File: "internal/cluster/reconcile/difference.go", Level: ByFleets,
-		Old: "if uint64(id) >= g.SettledNext {", New: "if false {",
+		Name: "member-deleted-before-its-group-has-settled", Hazard: 7, File: "internal/state/catalog/record.go",
+		Level: ByFleets, Old: "return uint64(id) < g.SettledNext && ", New: "return ",
 		CaughtBy: fleetSeeds,
 	},
 	{
 		Name: "old-copy-brings-removed-members-back", Hazard: 38, File: "internal/cluster/reconcile/host.go", Level: ByFleets,
-		Old: "c != nil && c.Reaches(floor.last) {", New: "c != nil {",
+		Old: "c != nil && c.Reaches(floor.last)", New: "c != nil",
 		CaughtBy: fleetSeeds,
 	},
 	{
@@ -334,7 +334,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "group-that-the-recovered-catalog-lacks-is-deleted", Hazard: 64, File: "internal/cluster/reconcile/difference.go", Level: ByTest,
-		Old: "if !exists && c.MayExist(info.Group) {", New: "if false {",
+		Old: "if !exists && mayExist {", New: "if mayExist && false {",
 		Why:      "few seeds of fleetsim recover the catalog at the right moment: TestHazard64_65_CatalogsAreRecovered has its own",
 		CaughtBy: "./internal/cluster/reconcile -run ^TestHazard64_",
 	},

@@ -277,7 +277,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "rules-raised-before-the-last-node-is-upgraded", Hazard: 67, File: "internal/replica/engine/rules.go", Level: ByTest,
-		Old: "known = min(known, catalog.applier.Rules())", New: "_ = catalog",
+		Old: "known = min(known, h.fleetRules())", New: "",
 		Why:      "all nodes of simulated fleets run the same program",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard67_GroupsWaitForTheLastNode$",
 	},

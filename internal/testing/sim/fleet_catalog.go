@@ -138,6 +138,9 @@ func (l *catalogModel) decide(meta group.Meta, b, answer []byte) {
 	groups, nodes, _, _ := l.machine.Changes(meta.Index - 1)
 	for _, id := range nodes {
 		l.nodeDecided(id)
+		if n, _ := l.machine.Node(id); n.Subscribes {
+			f.result.Counts["changes of subscribers"]++
+		}
 	}
 	for _, id := range groups {
 		l.groupDecided(id)

@@ -149,7 +149,8 @@ func (f *fleetRun) problemOf() string {
 		case !known || state != placement.Active:
 			return fmt.Sprintf("node %d is %v, listed=%v", m.node.id, state, known)
 		}
-		if _, ok := m.node.host.Directory.Info(f.catalog.id); !ok {
+		listed, _ := f.catalog.machine.Node(m.node.id)
+		if _, ok := m.node.host.Directory.Info(f.catalog.id); !ok && (!listed.Subscribes || listed.Member == 0) {
 			return fmt.Sprintf("node %d has no member of the catalog", m.node.id)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
@@ -157,7 +158,12 @@ func (m *machine) activate(x scheduler.Exec, api *fleet.Node) {
 
 func (m *machine) parts(p *process) deps.Node {
 	f, n := m.f, m.node
+	holders, routes := 0, cache.New()
+	if f.plan.fewHolders() {
+		holders, routes = 3, cache.NewLimited(2) //lint:ignore SA1019 only tests need a tiny cache
+	}
 	return deps.Node{
+		Holders: holders, Routes: routes,
 		Exec: p, Rand: f.random.IntN, ID: f.draw, Rows: m.rowOptions,
 		Scanner:    func(own *scan.Scanner) { m.scanner = own },
 		Undoer:     func(own *undo.Undoer) { m.undoer = own },

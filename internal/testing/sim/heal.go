@@ -212,6 +212,9 @@ func (g *groupModel) memberOn(n *node) ident.MemberID {
 		return 0 // another catalog has replaced it
 	} else if f != nil {
 		known, _ := f.catalog.machine.Node(n.id) // not g.replicas: a record that was lost with a set-back was never deleted
+		if known.Subscribes {
+			return 0
+		}
 		return known.Member
 	}
 	for _, s := range g.replicas {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 )
 
 // Plan is everything that defines a run. A seed gives a plan, and a plan always gives the
@@ -187,6 +188,8 @@ func mostlyDamage(seed uint64) bool { return seed%8 == 4 }
 // From firstLargeSeed on, fleets have 11 to 15 nodes, so that not all of them exchange heartbeats.
 const firstLargeSeed = 1_000_000_000_000
 
+func (p *Plan) fewHolders() bool { return p.Seed >= rig.FirstSubscribing }
+
 func (p *Plan) drawFleet(r *rand.Rand) {
 	p.Size = Size{Nodes: 3 + r.IntN(5), Groups: pick(r, 2, 4, 8, 12), Clients: 2 + r.IntN(6)}
 	p.zones = 1 + r.IntN(min(3, p.Size.Nodes))
@@ -211,7 +214,9 @@ func (p *Plan) drawFleet(r *rand.Rand) {
 		p.Size.Nodes, p.zones, p.rooms, p.Duration = 4+int(p.Seed%3), 1, false, 90*time.Second
 		p.founders = min(p.founders, p.Size.Nodes)
 	}
-	if p.Seed >= firstLargeSeed {
+	if p.fewHolders() {
+		p.Size.Nodes += 2
+	} else if p.Seed >= firstLargeSeed {
 		p.Size.Nodes += 8
 	}
 	c := &p.config

@@ -46,6 +46,9 @@ func rigPlan(seed uint64, c rig.Config) Plan {
 	if rig.Wide(seed) {
 		p.Size.Nodes += rand.New(rand.NewPCG(seed, 0x6e6f646573)).IntN(rig.MaxNodes - c.Zones + 1)
 	}
+	if p.fewHolders() {
+		p.Size.Nodes = max(p.Size.Nodes, 5)
+	}
 	if c.RowsOnDisk != nil {
 		p.rowsOnDisk = c.RowsOnDisk(seed)
 	}

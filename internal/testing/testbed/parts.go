@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // partOf returns the field of a node that has the type T. Programs reach these parts through the admin API, which a
@@ -35,3 +36,6 @@ func MembersInMemory(n *fleet.Node) int {
 	c := partOf[*engine.Host](n).Reports.MemberCounts()
 	return c.Awake + c.Asleep
 }
+
+// Catalog returns what a node has of the catalog.
+func Catalog(n *fleet.Node) *catalog.Local { return partOf[*catalog.Local](n) }

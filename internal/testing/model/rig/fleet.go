@@ -24,11 +24,15 @@ const MaxNodes = 9
 // FirstWide is the lowest seed that can be wide. Tests and planted bugs depend on the schedules of the seeds below it.
 const FirstWide = 10_000
 
+// FirstSubscribing is the seed from which only three nodes hold the catalog's table, at least two others subscribe, and
+// each node caches two routes. All these cases are wide.
+const FirstSubscribing = 2_000_000_000_000
+
 // Wide reports whether the case of a seed has up to MaxNodes nodes, and the whole repertoire of faults. This is true
 // for half of the seeds from FirstWide on.
 func Wide(seed uint64) bool {
 	const stream = 19308 // leaves out the larger seeds that tests have pinned with one node in each zone
-	return seed >= FirstWide && rand.NewPCG(seed, stream).Uint64()%2 == 0
+	return seed >= FirstSubscribing || seed >= FirstWide && rand.NewPCG(seed, stream).Uint64()%2 == 0
 }
 
 // A Target starts a fleet, calls use, and ends the fleet. It returns an error if the fleet does not start.

@@ -1,0 +1,164 @@
+package router
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftfleet/raftfleet/cache"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/placement"
+)
+
+// While no holder answers, a node finds groups by asking all nodes for their replicas. That can only show that a group
+// exists. Without an answer, the name is unavailable and never absent.
+
+const (
+	// A node asks for at most maxLookups names at a time, and waits searchPause before it asks again.
+	searchPause   = 100 * time.Millisecond
+	searchTimeout = time.Second
+)
+
+type searches struct {
+	rounds catchUps
+
+	mu      sync.Mutex
+	waiting map[string]*LocateReply // for the next round, which fills them in
+
+	indexing sync.Mutex
+	byName   map[string][]ident.GroupID // the replicas here, while the view has only the head
+}
+
+// Found answers rpc.OpFind.
+type Found struct {
+	Seen   catalog.Position // of the node's view
+	Groups []FoundGroup
+}
+
+// A FoundGroup serves, as far as one of its replicas knows.
+type FoundGroup struct {
+	Name string
+	cache.Route
+}
+
+// findAmongAll returns the error unavailable unless a node has a replica with the name.
+func (r *Router) findAmongAll(ctx context.Context, name string, unavailable error) (LocateReply, error) {
+	s := &r.searches
+	s.mu.Lock()
+	if s.waiting == nil {
+		s.waiting = make(map[string]*LocateReply)
+	}
+	reply := s.waiting[name]
+	if reply == nil && len(s.waiting) < maxLookups {
+		reply = new(LocateReply)
+		s.waiting[name] = reply
+	}
+	s.mu.Unlock()
+	round, err := s.rounds.join(r.Exec, r.askAllNodes)
+	if err == nil {
+		_, err = scheduler.Await(ctx, r.Exec, round.done)
+	}
+	if err != nil || reply == nil || reply.Group == 0 {
+		return LocateReply{}, unavailable
+	}
+	return *reply, nil
+}
+
+func (r *Router) askAllNodes(ctx context.Context) error {
+	r.Exec.Sleep(ctx, searchPause)
+	r.searches.mu.Lock()
+	replies := r.searches.waiting
+	r.searches.waiting = nil
+	r.searches.mu.Unlock()
+	if len(replies) == 0 {
+		return nil
+	}
+	nodes := slices.DeleteFunc(append(r.Peers.Active(), r.ID), r.wasAway)
+	request := rpc.EncodeRequest(rpc.OpFind, slices.Sorted(maps.Keys(replies)))
+	rpc.AskAll(ctx, r.Client, nodes, request, searchTimeout, func(from ident.NodeID, found Found, _ error) {
+		for _, g := range found.Groups {
+			if reply := replies[g.Name]; reply != nil {
+				reply.add(from, g.Route)
+			}
+		}
+	})
+	return nil
+}
+
+// wasAway reports whether the catalog had lost a node. Its groups may have been removed or recovered without it.
+func (r *Router) wasAway(id ident.NodeID) bool {
+	v := r.Catalog.View()
+	if v == nil {
+		return false
+	}
+	node, listed := v.Node(id)
+	return !listed || node.State == placement.Dead || node.State == placement.Suspect
+}
+
+// add takes the answer of one replica. The newest group of a name wins.
+func (reply *LocateReply) add(from ident.NodeID, g cache.Route) {
+	if g.Group > reply.Group {
+		*reply = LocateReply{Group: g.Group, Type: g.Type}
+	}
+	if g.Group != reply.Group {
+		return
+	}
+	reply.Members = append(reply.Members, from)
+	if g.Leader != 0 && g.Term > reply.Term {
+		reply.Leader, reply.Term = g.Leader, g.Term
+	}
+}
+
+// ServeFind answers rpc.OpFind.
+func (r *Router) ServeFind(names []string) (found Found) {
+	v := r.Catalog.View()
+	if v == nil {
+		return found
+	}
+	found.Seen = v.Seen()
+	unrecorded := r.unrecordedReplicas(v)
+	for _, name := range names[:min(len(names), maxLookups)] {
+		ids := unrecorded[name]
+		if g, ok := v.Group(name); ok {
+			ids = []ident.GroupID{g.ID}
+		}
+		for _, id := range ids {
+			if info, here := r.Directory.Info(id); here && info.Sealed == 0 && info.Fenced == 0 {
+				route := cache.Route{Group: id, Type: info.Type, Leader: info.Leader, Term: info.Term}
+				found.Groups = append(found.Groups, FoundGroup{name, route})
+			}
+		}
+	}
+	return found
+}
+
+// unrecordedReplicas returns the replicas here by their own names, while the view has only the head. No replica starts
+// in that time.
+func (r *Router) unrecordedReplicas(v catalog.View) map[string][]ident.GroupID {
+	s := &r.searches
+	s.indexing.Lock()
+	defer s.indexing.Unlock()
+	if !r.Catalog.OnlyHead() {
+		s.byName = nil
+	} else if s.byName == nil {
+		s.byName = make(map[string][]ident.GroupID)
+		for _, h := range r.Directory.Hosted() {
+			if _, renamed := v.GroupByID(h.Group); !renamed {
+				info, _ := r.Directory.Info(h.Group)
+				s.byName[info.Name] = append(s.byName[info.Name], h.Group)
+			}
+		}
+	}
+	return s.byName
+}
+
+func (s *searches) forgetNames() {
+	s.indexing.Lock()
+	defer s.indexing.Unlock()
+	s.byName = nil
+}

@@ -1,0 +1,209 @@
+package nodes_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/cluster/control"
+	"github.com/raftfleet/raftfleet/internal/node/deps"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/testing/memnet"
+	"github.com/raftfleet/raftfleet/internal/testing/testbed"
+)
+
+// A subscribingFleet has three holders, followed by three subscribers.
+type subscribingFleet struct {
+	*testing.T
+	network *memnet.Network
+	clubs   *testbed.Clubs
+	nodes   [6]*fleet.Node
+	dirs    [6]string
+	label   string // see Config.Restored
+}
+
+func withSubscribers(t *testing.T, test func(*subscribingFleet)) {
+	testbed.InBubble(t, func(t *testing.T, network *memnet.Network) {
+		f := &subscribingFleet{T: t, network: network, clubs: testbed.NewClubs().Indexed()}
+		for i := range f.nodes {
+			f.dirs[i] = t.TempDir()
+			f.open(i)
+			f.activate(i)
+			time.Sleep(3 * time.Second)
+		}
+		f.awaitRoles("HHHsss")
+		test(f)
+	})
+}
+
+func (f *subscribingFleet) open(numbers ...int) {
+	for _, i := range numbers {
+		c := fleet.Config{DataDir: f.dirs[i], Name: fmt.Sprint("n", i), Types: []group.Type{f.clubs}, Restored: f.label}
+		if i > 0 {
+			c.Join = []string{f.nodes[0].GossipAddr()}
+		}
+		if i >= 3 {
+			c.Labels = onSubscribers.Require
+		}
+		parts := deps.Node{Holders: 3, Gossip: f.network.Gossip(i), Wire: f.network.Wire(i)}
+		n, err := fleet.OpenWith(f.Context(), c, parts)
+		testbed.NoErrors(f.T, err)
+		f.Cleanup(func() { n.Close() })
+		f.nodes[i] = n
+	}
+}
+
+var onSubscribers = group.Placement{Require: map[string]string{"role": "subscriber"}}
+
+func (f *subscribingFleet) activate(numbers ...int) {
+	for _, i := range numbers {
+		testbed.NoErrors(f.T, f.nodes[i].Activate(testbed.WithTime(f.T), "zone"))
+	}
+}
+
+func (f *subscribingFleet) stop(numbers ...int) {
+	var all sync.WaitGroup
+	for _, i := range numbers {
+		all.Go(func() { f.nodes[i].Close() })
+	}
+	all.Wait()
+}
+
+// awaitRoles takes H for each holder, s for each subscriber, and a dot for either.
+func (f *subscribingFleet) awaitRoles(want string) {
+	f.Helper()
+	testbed.Eventually(f.T, "the roles are "+want, func() bool {
+		for i, role := range want {
+			if role != '.' && testbed.Catalog(f.nodes[i]).Subscribes() != (role == 's') {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func (f *subscribingFleet) through(i int) testbed.LifeRig {
+	n := f.nodes[i]
+	return testbed.LifeRig{ClubRig: testbed.ClubRig{T: f.T, Clubs: f.clubs, Ctx: f.Context(), Via: n}, Node: n}
+}
+
+// emptyHolders gives each group a single replica, on a subscriber.
+func (f *subscribingFleet) emptyHolders() {
+	c := testbed.Catalog(f.nodes[0]).Load()
+	change := &catalog.ChangeGroups{Replicas: 1, SetLabels: true, Labels: control.LabelsOf(&onSubscribers)}
+	for _, g := range c.Groups("", 0) {
+		change.Names = append(change.Names, g.Name)
+	}
+	_, err := testbed.Undoer(f.nodes[0]).Router.Propose(f.Context(), change)
+	testbed.NoErrors(f.T, err)
+	testbed.Eventually(f.T, "the holders have no replicas", func() bool {
+		return !slices.ContainsFunc(c.AllGroups(), func(g *catalog.Group) bool {
+			return len(g.Configured()) > 1 || slices.ContainsFunc(f.nodes[:3], func(n *fleet.Node) bool {
+				return g.HostedBy(n.ID())
+			})
+		})
+	})
+}
+
+func TestHazard431_GroupsServeWithoutAnyHolderAfterARestart(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		f.through(3).Has("a", 1, "ann@x")
+		f.through(4).Has("b", 1, "bob@x")
+		f.emptyHolders()
+		f.stop(0, 1, 2)
+		f.stop(3, 4, 5)
+		f.open(3, 4, 5)
+		time.Sleep(10 * time.Second)
+		for i := 3; i < 6; i++ {
+			r := f.through(i)
+			r.Has("a", i, fmt.Sprint(i, "@x"))
+			r.Joins("b", testbed.ClubMember{ID: i, Email: "ann@x"}, group.ErrDuplicate)
+		}
+		if _, _, err := f.nodes[3].Leader(f.Context(), "absent"); err == nil || errors.Is(err, group.ErrNoGroup) {
+			f.Errorf("a name that nobody answers for: %v", err)
+		}
+		if names, err := f.nodes[3].GroupNames(f.Context(), "club", group.Filter{}, 10); err == nil {
+			f.Errorf("a subscriber lists %v without any holder", names)
+		}
+		testbed.AwaitProblem(f.T, f.nodes[3], "catalog_no_leader")
+	})
+}
+
+func TestHazard431_TheCatalogIsRecoveredWithoutAnyCopy(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		r := f.through(3)
+		r.Has("a", 1, "ann@x")
+		r.Has("archived", 1, "bob@x")
+		f.emptyHolders()
+		r.Must(r.Node.RemoveConsensusGroup(r.Ctx, "archived", fleet.Keep()))
+		f.stop(0, 1, 2)
+		time.Sleep(time.Minute)
+		if err := r.Node.RecoverCatalog(r.Ctx, "catalog", true); !errors.Is(err, fleet.ErrRefused) {
+			f.Fatalf("a recovery that was not forced: %v", err)
+		}
+		r.Must(r.Node.RecoverCatalog(r.Ctx, "without-copy", false))
+		f.awaitRoles("...HHH")
+		if _, _, err := r.Node.Leader(r.Ctx, "absent"); err == nil || errors.Is(err, group.ErrNoGroup) {
+			f.Errorf("a name that may be on the lost nodes: %v", err)
+		}
+		for _, lost := range f.nodes[:3] {
+			r.Must(r.Node.Forget(r.Ctx, lost.Name(), true))
+		}
+		testbed.Eventually(f.T, "the archive is back", func() bool {
+			all, _ := r.Node.Archives(r.Ctx)
+			return len(all) == 1
+		})
+		r.Must(r.Node.AwaitIndex(testbed.WithTime(f.T), "club", "email"))
+		r.Joins("new", testbed.ClubMember{ID: 1, Email: "ann@x"}, group.ErrDuplicate)
+		r.Has("new", 1, "bob@x")
+	})
+}
+
+func TestASubscriberHoldsTheTableOnlyWhileItIsNeeded(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		r := f.through(5)
+		r.Has("a", 1, "ann@x")
+		file := r.BacksUp()
+		f.awaitRoles("HHHsss")
+		r.Removes("a")
+		testbed.Restored(f.T, r.Node, view.RestoreOptions{Selection: view.Selection{Names: []string{"a"}}}, file)
+		r.Joins("b", testbed.ClubMember{ID: 1, Email: "ann@x"}, group.ErrDuplicate)
+		f.awaitRoles("HHHsss")
+		testbed.Eventually(f.T, "it has caught up", func() bool { return r.Node.CaughtUp(r.Ctx) == nil })
+		r.Must(r.Node.Drain(r.Ctx, "n1"))
+		f.awaitRoles("HsHHss")
+	})
+}
+
+func TestHazard431_ASubscriberWithANewerBackupIsRefused(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		f.through(3).Has("a", 1, "ann@x")
+		f.stop(0, 1, 2, 3, 4, 5)
+		older := f.dirs
+		for i := range 5 {
+			older[i] = f.TempDir()
+			testbed.NoErrors(f.T, os.CopyFS(older[i], os.DirFS(f.dirs[i])))
+		}
+		f.open(0, 1, 2, 3, 4, 5)
+		f.activate(0, 1, 2, 3, 4, 5)
+		testbed.NoErrors(f.T, f.nodes[5].AddConsensusGroup(f.Context(), "later", 6, f.clubs))
+		time.Sleep(time.Second)
+		f.stop(0, 1, 2, 3, 4, 5)
+		f.dirs, f.label = older, "disaster"
+		f.open(0, 1, 2, 3, 4, 5)
+		f.activate(0, 1, 2, 3, 4)
+		if err := f.nodes[5].Activate(testbed.WithTime(f.T), "zone"); !strings.Contains(fmt.Sprint(err), "backup is newer") {
+			f.Errorf("the node with a group that the fleet does not know: %v", err)
+		}
+		f.stop(5)
+		f.through(4).Joins("b", testbed.ClubMember{ID: 1, Email: "ann@x"}, group.ErrDuplicate)
+	})
+}
