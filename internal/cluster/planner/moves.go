@@ -18,6 +18,7 @@ const maxLeads = 64
 // as many as may move at a time.
 func (p *Planner) startMoves(d *decision) {
 	r := d.report
+	d.growsUntil = p.growth.until(d.Catalog.NextGroup(), d.Now)
 	leadRoom := max(maxLeads, int(p.pace.places)) - d.room.leads
 	old := p.tracker.plan == nil || p.tracker.stale
 	next := p.nextLook()
@@ -179,6 +180,9 @@ func (d *decision) hold(g *catalog.Group, kind placement.Kind) Hold {
 	case g.Settled != g.Epoch && (kind != placement.Repair || !d.hopeless(g)):
 		return HeldMoving // one change of a group at a time, unless the current one can never end
 	case d.inCooldown(g, kind):
+		return HeldCooldown
+	case kind == placement.Lead && d.keepsLeader(g):
+		d.wakeAt(d.growsUntil)
 		return HeldCooldown
 	case !urgent(kind) && d.stableFrom.After(d.log):
 		d.wakeAtLog(d.stableFrom)

@@ -96,6 +96,8 @@ type Planner struct {
 	lookedAt  time.Time     // when that was done last
 	lookTook  time.Duration // how long that took
 	last      *Report
+
+	growth growth
 }
 
 const (
@@ -182,6 +184,8 @@ type decision struct {
 
 	departures  departures
 	unavailable map[ident.NodeID]bool // see findUnavailable
+
+	growsUntil time.Time // see keepsLeader
 }
 
 // hears reports whether gossip hears a node.
