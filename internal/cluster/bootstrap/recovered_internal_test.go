@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -59,6 +60,7 @@ func TestHazard65_NoMemberOfAFormerCatalogStarts(t *testing.T) {
 		return rpc.AnswerBody(answer), errors.Join(err, b.FollowCatalog(ident.Catalog.NextCatalog(7)))
 	}}
 	b.Peers.Start(oneOther{})
+	b.Router = &router.Router{Catalog: c, Peers: b.Peers}
 	b.Client = &rpc.Client{Self: 1, Wire: other, Exec: x}
 	if err := b.hostCatalog(t.Context(), ident.Catalog, 5); !errors.Is(err, errReplaced) {
 		t.Errorf("the node does not begin again with the new catalog: %v", err)

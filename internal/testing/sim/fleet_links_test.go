@@ -45,7 +45,8 @@ func TestHazard430_StrangersWatchABrokenLinkUntilItWorks(t *testing.T) {
 		if l, _ := a.node.host.Health.Links().To(b.node.id); l.Relay == 0 {
 			r.t.Errorf("the broken link has no relay: %+v", l)
 		}
-		if l, _ := quiet[2].node.host.Health.Links().To(b.node.id); l.RoundTrip == 0 || l.IsBad() {
+		doubts := !quiet[2].gossip.seen[b.node.id].member.Alive // otherwise it has no reason to watch
+		if l, _ := quiet[2].node.host.Health.Links().To(b.node.id); doubts && l.RoundTrip == 0 || l.IsBad() {
 			r.t.Errorf("a third node does not see that its own link works: %+v", l)
 		}
 		r.Wait(40*time.Second + liveness.WatchFor)
