@@ -160,7 +160,10 @@ func (m *machine) parts(p *process) deps.Node {
 	f, n := m.f, m.node
 	holders, routes := 0, cache.New()
 	if f.plan.fewHolders() {
-		holders, routes = 3, cache.NewLimited(2) //lint:ignore SA1019 only tests need a tiny cache
+		holders = 3
+	}
+	if f.plan.fewHolders() && !f.plan.countsTrips {
+		routes = cache.NewLimited(2) //lint:ignore SA1019 only tests need a tiny cache
 	}
 	return deps.Node{
 		Holders: holders, Routes: routes,

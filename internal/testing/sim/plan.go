@@ -66,6 +66,7 @@ type Plan struct {
 	bank                    bool          // there are transactions and messages
 	functions               bool          // some of these transactions are functions
 	rowsOnDisk              bool          // tables go to the disk after a few rows
+	countsTrips             bool          // calls have limits in round trips, which assume the normal cache of routes
 	indexStep, indexQueue   int           // the fields of program.IndexLimits
 	trueClocks              bool          // nodes start with the true time
 	caseErases              bool          // the case of a model asks for erases, and checks them itself

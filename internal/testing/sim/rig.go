@@ -63,6 +63,7 @@ func rigPlan(seed uint64, c rig.Config) Plan {
 		p.indexStep, p.indexQueue = pick(r, 1, 2), pick(r, 1, 60, 200)
 	}
 	if c.Steady { // a tenth of each delay is random
+		p.countsTrips = true
 		p.Faults, p.trueClocks, p.config = 0, true, group.Config{}
 		p.latency, p.sync = c.RoundTrip/20, 50*time.Microsecond
 	} else if c.RoundTrip > 0 {

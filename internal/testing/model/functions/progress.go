@@ -51,6 +51,9 @@ func (r *runner) checkProgress() {
 		if ahead := r.costAhead(rec); ahead > 0 || echoes {
 			trips = rec.cost() + ahead
 		}
+		if r.subscribes { // the caller's node may have to ask a holder where each object is
+			trips += len(rec.ops)
+		}
 		mayCheckAgain := rec.kind == function && rec.sawElection && r.Allowed[secondCheck] == 0
 		switch took, limit := time.Duration(rec.to-rec.from), r.limit(trips); {
 		case took <= limit:

@@ -54,7 +54,8 @@ type runner struct {
 	rig.Run
 	Layout
 	app
-	calmFrom time.Time // when the last fault has stopped making calls fail
+	calmFrom   time.Time // when the last fault has stopped making calls fail
+	subscribes bool      // some nodes have no copy of the catalog
 	history
 }
 
@@ -70,7 +71,7 @@ type history struct {
 }
 
 func run(t rig.Target, c *Case, seed uint64) driver.Result {
-	r := &runner{Layout: c.Layout, app: newApp(c.shards)}
+	r := &runner{Layout: c.Layout, app: newApp(c.shards), subscribes: seed >= rig.FirstSubscribing}
 	if len(c.rounds) == 0 {
 		return driver.Result{Undecided: "there is no such theme"}
 	}
