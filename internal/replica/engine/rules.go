@@ -34,9 +34,6 @@ func (m *member) nextRules() uint8 {
 	return known
 }
 
-// hasNewestRules reports whether this program knows no newer rules than the group follows.
-func (m *member) hasNewestRules() bool { return m.applier.Rules() >= m.host.config.Rules }
-
 // reaches reports whether the group's rules have a feature, or will with its next entry.
 func (m *member) reaches(f feature.Feature) bool {
 	return f.In(m.applier.Rules()) || f.In(m.nextRules())
