@@ -97,6 +97,21 @@ func TestHazard431_ALaggingHolderReleasesNoReplica(t *testing.T) {
 	}
 }
 
+func TestHazard431_AReplicaIsReleasedWhenItsMoveIsComplete(t *testing.T) {
+	f := newFixture(t, 3)
+	g, l := f.add("g", 1, 2, 3), subscribed(t, f.m, 3)
+	for i, command := range []Command{
+		&SetTargets{Targets: []Target{{Group: g.ID, IfEpoch: 1, Members: []ident.NodeID{1, 2}}}},
+		&Report{Group: g.ID, Index: 5, Epoch: 2, Members: g.Target[:2]},
+	} {
+		f.must(command)
+		err := l.Advance(feedOf(f.m))
+		if _, kept := l.View().GroupByID(g.ID); err != nil || kept != (i == 0) {
+			t.Errorf("after %T, the view has the record: %v, %v", command, kept, err)
+		}
+	}
+}
+
 func TestHazard431_AViewNeverGoesBack(t *testing.T) {
 	f, old := newFixture(t, 3), newFixture(t, 3)
 	f.add("g", 1, 2, 3)
