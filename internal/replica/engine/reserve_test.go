@@ -44,6 +44,12 @@ func (c *cluster) fillDisks(nodes ...ident.NodeID) {
 		c.nodes[id].fs.SetCapacity(1)
 	}
 	ballast := Proposal{Body: make([]byte, 32<<10)}
+	defer func() {
+		for id := ident.NodeID(1); c.t.Failed() && c.nodes[id] != nil; id++ {
+			s, _ := c.host(id).Directory.Status(c.t.Context(), g1)
+			c.t.Logf("node %d: %+v, log: %+v, %v", id, s.Core, c.nodes[id].log.Stats(), c.nodes[id].log.Err())
+		}
+	}()
 	for _, id := range nodes {
 		c.eventually("the disks are full", func() bool {
 			if _, err := c.try(c.leader(g1), g1, ballast); errors.Is(err, group.ErrOverloaded) && !c.nodes[id].log.Full() {
