@@ -64,6 +64,7 @@ func (f *fleetRun) slowDisks() {
 func (f *fleetRun) slowDisk(m *machine) {
 	n, began := m.node, f.now
 	n.disk.slowBy = slowSync
+	f.idleUntil, f.busyUntil = 0, began+int64(15*time.Second) // a disk shows that it is slow only while it is written
 	f.after(15*time.Second, func() {
 		f.mustNotLead(n, f.led(n), began+int64(95*time.Second))
 		f.mustReportSlow(m)

@@ -64,7 +64,7 @@ var acts = map[Faults]func(*world){
 		}
 	},
 	Sleep: func(w *world) {
-		if w.now < w.idleUntil+int64(time.Second) {
+		if w.now < max(w.busyUntil, w.idleUntil+int64(time.Second)) {
 			return // the clients have hardly begun again
 		}
 		w.idleUntil = w.now + int64(min(3*w.plan.config.SleepAfter, 6*time.Second)) + w.about(2*time.Second)

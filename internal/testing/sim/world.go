@@ -35,6 +35,7 @@ type world struct {
 	lateTimer bool  // commands set one
 	ending    int   // groups that may end themselves, and need a successor
 	idleUntil int64 // clients wait until then
+	busyUntil int64 // no fault makes them wait before then
 	set       int64 // by how much all wall clocks were set forward
 	wildClock bool  // a clock is wrong by a year
 	wildHeard int64 // when the last heartbeat arrives that shows such a clock
