@@ -19,7 +19,8 @@ var ErrLost = errors.New("the lock was lost: its lease could not be renewed in t
 // value.
 //
 // The context of fn ends when ctx does or when the lease may have ended, with the cause [ErrLost]. fn must return soon after
-// that. Hold returns the error of fn, joined with ErrLost if the lease may have ended before fn returned.
+// that. Hold returns the error of fn, joined with ErrLost if the lease may have ended before fn returned. If ttl is so
+// short that leases keep ending before they arrive, Hold returns ErrLost without calling fn.
 //
 // Callers get the lock in no particular order. If ctx ends while Hold waits, the lock may stay taken for up to ttl.
 func Hold(ctx context.Context, c group.Caller, lock string, ttl time.Duration, fn func(ctx context.Context, token Token) error) (err error) {
@@ -52,25 +53,36 @@ type holding struct {
 	ttl    time.Duration
 	owner  string
 	token  Token     // empty until it has the lock
+	asked  time.Time // when it asked for the present lease
 	safe   time.Time // until then nobody else gets the lock
 }
 
 // try asks for the lock once, and renews a lease that it has.
 func (h *holding) try(ctx context.Context) (AcquireResult, error) {
 	// The lease begins when the group gets the command, so later than now. A tenth is for clocks that run differently.
-	safe := time.Now().Add(h.ttl - h.ttl/10)
+	asked := time.Now()
 	r, err := Acquire.Call(ctx, h.caller, h.lock, AcquireArgument{Owner: h.owner, TTLMillis: h.ttl.Milliseconds(), Token: h.token})
 	if err == nil && r.Acquired {
-		h.safe = safe
+		h.safe, h.asked = asked.Add(h.ttl-h.ttl/10), asked
 	}
 	return r, err
 }
 
-// acquire returns when this call has the lock.
+// maxLateGrants is how often Hold asks again for a lease that is half over when it arrives.
+const maxLateGrants = 3
+
+// acquire returns when this call has the lock, and its lease is not over.
 func (h *holding) acquire(ctx context.Context) error {
-	for {
+	for late := 0; ; {
 		r, err := h.try(ctx)
 		if err == nil && r.Acquired {
+			switch left := time.Until(h.safe); {
+			case left < h.ttl/2 && late < maxLateGrants:
+				late++
+				continue // this renews the lease, unless another owner has the lock by now
+			case left <= 0:
+				return ErrLost
+			}
 			h.token = r.Token
 			return nil
 		}
@@ -93,9 +105,11 @@ func (h *holding) awaitFree(ctx context.Context) error {
 	return ctx.Err()
 }
 
+func (h *holding) untilRenewal() time.Duration { return h.ttl/3 - time.Since(h.asked) }
+
 // renew renews the lease until ctx ends. over ends ctx when the lease may be over.
 func (h *holding) renew(ctx context.Context, over *time.Timer, end context.CancelCauseFunc) {
-	wait := h.ttl / 3
+	wait := h.untilRenewal()
 	for {
 		select {
 		case <-time.After(wait):
@@ -110,7 +124,7 @@ func (h *holding) renew(ctx context.Context, over *time.Timer, end context.Cance
 			return
 		default:
 			over.Reset(time.Until(h.safe))
-			wait = h.ttl / 3
+			wait = h.untilRenewal()
 		}
 	}
 }

@@ -130,3 +130,41 @@ func TestHoldGivesBackAfterAPanic(t *testing.T) {
 		t.Errorf("%+v, %v", now, err)
 	}
 }
+
+// lateAnswers delays the answers to the first commands.
+type lateAnswers struct {
+	*grouptest.Group
+	by   time.Duration
+	left atomic.Int32
+}
+
+func (l *lateAnswers) Command(ctx context.Context, name string, b []byte, opts ...group.CallOption) ([]byte, error) {
+	result, err := l.Group.Command(ctx, name, b, opts...)
+	if l.left.Add(-1) >= 0 {
+		pass(l.Group, l.by)
+	}
+	return result, err
+}
+
+func TestHoldRunsNothingOnALeaseThatArrivesTooLate(t *testing.T) {
+	for _, c := range []struct {
+		by      time.Duration
+		answers int32
+		want    error
+	}{{6 * time.Second, 1, nil}, {12 * time.Second, 1, nil}, {12 * time.Second, 100, lock.ErrLost}} {
+		synctest.Test(t, func(t *testing.T) {
+			g := &lateAnswers{Group: grouptest.New(t, lock.Type), by: c.by}
+			g.left.Store(c.answers)
+			err := lock.Hold(t.Context(), g, "l", 10*time.Second, func(_ context.Context, token lock.Token) error {
+				if now, err := lock.Holder.Call(t.Context(), g, "l"); err != nil || !now.Held || now.Token != token {
+					t.Errorf("%+v: the function runs without the lock: %+v, %v", c, now, err)
+				}
+				pass(g.Group, 20*time.Second)
+				return nil
+			})
+			if !errors.Is(err, c.want) {
+				t.Errorf("%+v: %v", c, err)
+			}
+		})
+	}
+}
