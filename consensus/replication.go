@@ -199,6 +199,12 @@ func (c *Core) sendCommits() {
 	c.mustSendCommits = false
 	for i := range c.peers {
 		p := &c.peers[i]
+		if p.id != c.cfg.ID && !p.voter && !p.outgoing && p.State == tracker.Replicate &&
+			min(p.Next-1, c.state.Commit) > max(p.Match, p.commitSent) {
+			// A learner may put off its syncs. An append can tell it of commits that it has not acknowledged.
+			p.probe, c.mayReplicate = true, true
+			continue
+		}
 		if p.id != c.cfg.ID && (min(p.Match, c.state.Commit) > p.commitSent || p.Match == 0 && p.roundSeen == 0 && !p.voter && !p.outgoing && !p.leaving) {
 			c.sendHeartbeat(p)
 			if c.quietness.allowed && p.Match == c.log.last {

@@ -26,11 +26,12 @@ type pendingWrites struct {
 	loop    *eventLoop
 	tickets []reached
 	appends []followers.Write
+	lazy    int         // tickets that need no sync of their own
 	done    func(error) // complete, bound once
 }
 
 func (w *pendingWrites) release() {
-	w.tickets, w.appends = emptied(w.tickets), emptied(w.appends)
+	w.tickets, w.appends, w.lazy = emptied(w.tickets), emptied(w.appends), 0
 	w.loop.freeWrites.Put(w)
 }
 
@@ -80,6 +81,10 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 	m.log.commitMoved = false
 	l.appender.Write(l.openBatch(), &m.disk, w)
 	l.writes.tickets = append(l.writes.tickets, reached{m, w.Ticket})
+	if m.spec.Group.IsCatalog() && l.host.Health.mesh.FewLinks() &&
+		durable.StandbyMayWait(m.core.Configuration(), consensus.MemberID(m.spec.Member), w) {
+		l.writes.lazy++
+	}
 }
 
 // writeCommit writes a commit index that has moved since the last write. Nothing waits for it.
@@ -96,7 +101,7 @@ func (l *eventLoop) writeCommit(m *member) {
 // iteration, which follows a tick or a completed write.
 func (l *eventLoop) submit() {
 	batch, writes := l.batch, l.writes
-	sync := writes.awaited()
+	sync := len(writes.tickets)+len(writes.appends) > writes.lazy
 	err := l.host.submit(batch, sync, writes.done)
 	if errors.Is(err, wal.ErrOverloaded) || errors.Is(err, wal.ErrFull) {
 		if now := l.host.exec.Monotonic(); !l.blocked && now >= l.nextWarning {
