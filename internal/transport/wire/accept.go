@@ -24,6 +24,7 @@ func (t *Transport) acceptAll() {
 	var pauses backoff
 	for {
 		conn, err := t.cfg.Listener.Accept()
+		conn = withRawIO(conn)
 		if err != nil {
 			if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return

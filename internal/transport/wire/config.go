@@ -203,5 +203,6 @@ func (c *Config) withDefaults() {
 // 7 s, and another attempt gets through sooner when the network works again.
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAlive: -1, Timeout: time.Second}
-	return d.DialContext(ctx, "tcp", addr)
+	conn, err := d.DialContext(ctx, "tcp", addr)
+	return withRawIO(conn), err
 }
