@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -18,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/adminapi"
 	"github.com/raftfleet/raftfleet/internal/node/machine"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -73,7 +76,7 @@ func (n *Node) CaughtUp(ctx context.Context) error {
 		return err
 	}
 	if n.onlyCalls() {
-		return nil
+		return n.checkPredecessor(ctx)
 	}
 	if err := n.inspector.CaughtUp(ctx); err != nil {
 		return fmt.Errorf("fleet: node %s has not caught up: %w", n.cfg.Name, err)
@@ -114,6 +117,27 @@ func (n *Node) health(allowDrain bool) error {
 	if !ok || (me.State != placement.Active && me.State != placement.Suspect && !n.bootstrap.ActivatedDrained(&me)) {
 		return fmt.Errorf("fleet: node %s is %s", n.cfg.Name, me.State)
 	}
+	return nil
+}
+
+// checkPredecessor fails if a node that nobody has activated seems to replace one whose replicas are missing.
+func (n *Node) checkPredecessor(ctx context.Context) error {
+	if n.hasOwnName.Load() {
+		return nil
+	}
+	ctx, cancel := n.exec.WithTimeout(ctx, rpc.AskTimeout)
+	defer cancel()
+	nodes, err := n.Nodes(ctx)
+	if err != nil {
+		return fmt.Errorf("fleet: node %s cannot tell whether it replaces another one: %w", n.cfg.Name, err)
+	}
+	nodes = slices.DeleteFunc(nodes, func(other view.Node) bool {
+		return other.Name != n.cfg.Name && !strings.HasPrefix(other.Name, n.cfg.Name+"@")
+	})
+	if slices.ContainsFunc(nodes, func(other view.Node) bool { return !other.Alive && other.Members > 0 }) {
+		return fmt.Errorf("fleet: node %s replaces one whose replicas are missing, and is not active yet", n.cfg.Name)
+	}
+	n.hasOwnName.Store(len(nodes) == 0)
 	return nil
 }
 

@@ -82,7 +82,7 @@ func (n *Node) do(ctx context.Context, r control.Request) error {
 // Deactivate drains the node: it gets no new members, and its leaderships and members move to other nodes. It returns
 // when the node has no members left and is inactive. If ctx ends first, the drain continues, and Deactivate can be
 // called again. progress may be nil; it is called whenever the progress changes. The next Activate ends this drain,
-// but not one of [Node.Drain].
+// but not one of [Node.Drain]. An Activate that is still running ends first, and may return context.Canceled.
 //
 // If ctx has a deadline, members move at full speed, even if that slows calls down.
 func (n *Node) Deactivate(ctx context.Context, progress func(view.DrainProgress)) error {

@@ -115,6 +115,8 @@ type Node struct {
 	closing  scheduler.Lock
 	closed   chan struct{} // closed when Close is done
 	closeErr error
+
+	hasOwnName atomic.Bool // see checkPredecessor
 }
 
 // Activate starts a node and makes it active in a zone: it calls Open and then Node.Activate. The node joins a fleet or

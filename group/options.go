@@ -50,6 +50,8 @@ func AnyMember() CallOption { return reading(calloption.AnyMember, 0) }
 // WithCommandID repeats the command with this id, which a [CallError] contains if its outcome is unknown. The operation and
 // its argument must be the same. If the command was applied, the call returns its result; if not, it is applied now. If the
 // group no longer knows, the error is [ErrSessionExpired] and nothing is applied.
+//
+// If the object has ended without applying the command, the outcome is [NotProposed]. Then send it without the ID.
 func WithCommandID(id CommandID) CallOption {
 	return func(o calloption.Options) calloption.Options { o.CommandID = id; return o }
 }

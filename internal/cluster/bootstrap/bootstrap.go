@@ -97,6 +97,7 @@ type Bootstrap struct {
 	nameStored atomic.Bool   // see nameKey
 	discarded  atomic.Uint64 // the member of the catalog that discardAhead has given up
 
+	activations  activations
 	skipsDNSWait atomic.Bool // the deadline of Activate leaves no time for listenForDNS
 
 	role         role
@@ -109,6 +110,8 @@ type Bootstrap struct {
 
 // Activate lets the node get members of groups, see fleet.Node.Activate.
 func (b *Bootstrap) Activate(ctx context.Context, zone string) error {
+	ctx, end := b.beginActivation(ctx)
+	defer end()
 	if err := b.Entering.Lock(ctx, b.Exec); err != nil {
 		return fmt.Errorf("fleet: activate node %s: it is being activated already: %w", b.Name, err)
 	}

@@ -107,6 +107,12 @@ func (h *handover) transfer(ctx context.Context, info *engine.Info) bool {
 		return false
 	}
 	s := &status.Core
+	running := slices.DeleteFunc(replicastatus.NodesOf(s.Config.Voters), func(node ident.NodeID) bool {
+		return node != h.ID && (!h.Peers.Runs(node) || h.Health.IsGone(node))
+	})
+	if 2*len(running) <= len(s.Config.Voters) {
+		return false // nobody could be elected
+	}
 	voters := slices.DeleteFunc(slices.Clone(s.Config.Voters), func(v consensus.Member) bool {
 		node := ident.NodeID(v.Node)
 		return node == h.ID || !h.stays(node) || h.Health.IsGone(node)

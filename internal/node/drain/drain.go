@@ -46,6 +46,9 @@ type Drainer struct {
 func (d *Drainer) While(
 	ctx context.Context, how catalog.Departure, look func(p view.DrainProgress, changed bool) error,
 ) error {
+	if err := d.Bootstrap.EndActivations(ctx); err != nil {
+		return fmt.Errorf("fleet: drain node %s: %w", d.Name, err)
+	}
 	if !d.Bootstrap.WasActivated() {
 		return nil // the node was never active
 	}

@@ -166,6 +166,8 @@ func (l *leave) drain(ctx context.Context, me *catalog.Node) error {
 		return nil
 	case p.Members == 0 && p.Votes:
 		return errVotes
+	case len(reasons) == 0 && p.Members == 0:
+		return errors.New("its replicas have moved, but the catalog has not confirmed the end of the drain")
 	case len(reasons) == 0:
 		return fmt.Errorf("replicas left to move: %d", p.Members)
 	default:

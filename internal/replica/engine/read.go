@@ -170,6 +170,12 @@ func (h *Calls) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q ty
 	})
 }
 
+// HasApplied reports whether this node's member is in memory and has applied index.
+func (h *Calls) HasApplied(g ident.GroupID, index uint64) bool {
+	m := h.member(g)
+	return m != nil && m.applier.HasApplied(index)
+}
+
 // AwaitApplied returns once this node's member has applied index.
 func (h *Calls) AwaitApplied(ctx context.Context, g ident.GroupID, index uint64) error {
 	_, err := withLoaded(ctx, h.loader, g, func(m *member) ([]byte, error) { return nil, m.applier.AwaitApplied(ctx, index) })

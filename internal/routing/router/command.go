@@ -36,6 +36,9 @@ func (r *Router) command(ctx context.Context, began time.Time, name string, body
 	result, err := call.run(ctx, o)
 	r.noteRetries(began, name, body, &o, ending{timing.Command, nil, call.tries, call.delayed(began), err})
 	call.discardEmpty(ctx, o, err)
+	if call.repeated && !call.proposed && errors.Is(err, protocol.ErrEnded) {
+		err = fmt.Errorf("%w, without the command ID", err)
+	}
 	return call.answer(result, err)
 }
 
@@ -72,6 +75,7 @@ type commandCall struct {
 	// the fleet has forgotten that group.
 	former      error
 	formerRoute cache.Route
+	mayBeLater  bool // the ID may be of a later group of the name than this node knows
 }
 
 // setBody makes the proposal for a command with its options.
@@ -138,7 +142,7 @@ func (c *commandCall) report() group.CommandID {
 func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, error) {
 	if id := group.CommandID(o.CommandID); !id.IsZero() {
 		// The application repeats a command whose outcome it does not know, so it may have been proposed already.
-		c.repeated, c.proposed, c.command.ID = true, true, id
+		c.repeated, c.proposed, c.command.ID, c.mayBeLater = true, true, id, true
 	}
 	var last error
 	for {
@@ -271,6 +275,9 @@ func (c *commandCall) settle(route cache.Route, a *attempt) error {
 func (c *commandCall) prepare(ctx context.Context, route cache.Route) error {
 	if c.sessionless {
 		return nil
+	}
+	if c.mayBeLater && c.borrowed && route.Group > c.group {
+		c.prepared = false // only an old route has suggested that the ID is of the earlier group
 	}
 	if c.prepared {
 		if c.group != route.Group {

@@ -22,6 +22,17 @@ import (
 
 // route finds the group to ask, and its leader.
 func (c *commandCall) route(ctx context.Context) (cache.Route, error) {
+	if c.former != nil && c.mayBeLater && !c.prepared && c.group != 0 {
+		now, err := c.router.LocateNow(ctx, c.name)
+		if err != nil && now.Group == 0 && !errors.Is(err, group.ErrNoGroup) {
+			return cache.Route{}, err
+		}
+		c.mayBeLater = false
+		if now.Group > c.group { // an old route has led to a group that cannot know the ID
+			c.router.ForgetRoute(c.name, c.group)
+			c.former = nil
+		}
+	}
 	if c.former == nil {
 		return c.router.routeAvoiding(ctx, c.name, &c.backoff)
 	}

@@ -128,13 +128,13 @@ func (r *Router) queryOnce(
 		return result, err
 	case calloption.Stale:
 		if _, here := r.Directory.Info(route.Group); here {
-			if result, err := r.queryStale(ctx, route, query, o.MaxStale, deadline); !engine.AnsweredElsewhere(err) {
+			if result, err := r.queryStale(ctx, route, query, o.MaxStale, deadline); !needsLeader(err) {
 				return result, err
 			}
 		}
 	case calloption.AnyMember:
 		if _, here := r.Directory.Info(route.Group); here && route.Leader != r.ID {
-			if result, err := r.queryFollower(ctx, route, query, deadline); !engine.AnsweredElsewhere(err) {
+			if result, err := r.queryFollower(ctx, route, query, deadline); !needsLeader(err) {
 				return result, err
 			}
 		}
@@ -216,7 +216,7 @@ func (r *Router) queryFollower(
 		return nil, err
 	}
 	ctx = r.Calls.Waited(ctx, timing.Quorum, began)
-	return r.Calls.QueryAt(ctx, route.Group, index, query)
+	return r.queryAt(ctx, route.Group, index, query)
 }
 
 // freshness is the last read index that this node got for a group, and when it asked for it. A member that has applied
@@ -244,7 +244,7 @@ func (r *Router) queryStale(
 		return nil, err
 	}
 	ctx = r.Calls.Timing().Waited(ctx, timing.Quorum, scheduler.Since(r.Exec, asked))
-	answer, err := r.Calls.QueryAt(ctx, g, index, query)
+	answer, err := r.queryAt(ctx, g, index, query)
 	if err == nil {
 		r.fresh.Store(g, freshness{index, asked})
 	}
@@ -257,4 +257,38 @@ func ReadOutcome(err error) group.Outcome {
 		return group.Final
 	}
 	return group.NotProposed
+}
+
+// replicaTimeout is how long a query waits for the replica on this node to catch up, before it goes to the leader.
+const replicaTimeout = time.Second
+
+var errReplicaBehind = errors.New("the replica on this node is behind")
+
+// needsLeader reports whether the leader may answer a query that the replica here could not.
+func needsLeader(err error) bool {
+	return errors.Is(err, errReplicaBehind) || engine.AnsweredElsewhere(err)
+}
+
+// queryAt answers from this node's replica if that reaches an index soon. It may not, for example on a full disk.
+func (r *Router) queryAt(ctx context.Context, g ident.GroupID, index uint64, query typedef.Query) ([]byte, error) {
+	if r.Calls.HasApplied(g, index) {
+		return r.Calls.QueryAt(ctx, g, index, query)
+	}
+	if r.Health.DiskFull(r.ID) {
+		return nil, errReplicaBehind
+	}
+	began, timeout := scheduler.Elapsed(r.Exec), replicaTimeout
+	if end, limited := ctx.Deadline(); limited {
+		timeout = min(timeout, end.Sub(r.Exec.Now())/2)
+	}
+	waiting, cancel := scheduler.WithTimeout(ctx, r.Exec, timeout)
+	defer cancel()
+	switch err := r.Calls.AwaitApplied(waiting, g, index); {
+	case err == nil:
+		return r.Calls.QueryAt(r.Calls.Waited(ctx, timing.Queue, began), g, index, query)
+	case ctx.Err() == nil && (waiting.Err() != nil || errors.Is(err, group.ErrOverloaded)):
+		return nil, errReplicaBehind
+	default:
+		return nil, err
+	}
 }

@@ -75,7 +75,8 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "follower-answers-without-a-read-index", Hazard: 16, File: "internal/routing/router/query.go", Level: ByFleets,
-		Old: "\treturn r.Calls.QueryAt(ctx, route.Group, index, query)\n", New: "\treturn r.Calls.QueryAt(ctx, route.Group, index-index, query)\n",
+		Old:      "\treturn r.queryAt(ctx, route.Group, index, query)\n",
+		New:      "\treturn r.queryAt(ctx, route.Group, index-index, query)\n",
 		CaughtBy: fleetSeeds,
 	},
 	{
