@@ -177,7 +177,8 @@ func (n *Node) Labels(node NodeID) map[string]string {
 // AddConsensusGroups adds many groups of a type, and returns how many are new. It is safe to repeat: a name that has a group of this
 // type already keeps it. If a name belongs to a group of another type, the others are added, and the error is [group.ErrWrongType].
 //
-// A group costs only about 70 bytes of memory on each node until it is first used. Its first command, or whatever else needs its
+// Until it is first used, a group costs little more memory than its name, on up to nine nodes.
+// Its first command, or whatever else needs its
 // leader, begins it: only then the fleet chooses its members, among the nodes that are alive. Queries do not begin it. They are
 // answered from the state of a new machine. Groups whose type has the hook WhileLeading begin at once.
 //

@@ -11,13 +11,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // visitors is the state of the groups that create measures.
 type visitors struct{ Count int }
 
 var (
-	visitorsType = group.Define("visitors", func() *visitors { return new(visitors) }).OnDemand(group.OnDemand{MaxGroups: 1_000_000})
+	visitorsType = group.Define("visitors", func() *visitors { return new(visitors) }).
+			OnDemand(group.OnDemand{MaxGroups: catalog.MaxGroups})
+	visitsQuery  = group.Query0(visitorsType, "visits", func(v *visitors) (int, error) { return v.Count, nil })
 	visitCommand = group.Command0(visitorsType, "visit", func(v *visitors) (int, error) { v.Count++; return v.Count, nil })
 )
 

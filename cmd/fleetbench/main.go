@@ -19,6 +19,7 @@
 //	fleetbench rows       updates, reads and inserts of rows in tables, through package client
 //	fleetbench sql        fleetctl import and fleetctl sql, beside PostgreSQL
 //	fleetbench indexes    writes, lookups, pages and lag with global indexes, and how fast they are built
+//	fleetbench catalog    a fleet with millions of groups: memory, status, restart, repair, backup and restore
 //	fleetbench postgres   the rates of three PostgreSQL processes on the same machine
 //	fleetbench compare    two commits on a short set of loads
 //	fleetbench report     runs the commands of docs/performance.md, and writes their figures into it
@@ -67,7 +68,7 @@ func newRoot() *cobra.Command {
 		newLoadCommand("read", "Measure linearizable queries"),
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
-		newCompareCommand(), newSQLCommand(), newIndexesCommand(), newRestartsCommand(),
+		newCompareCommand(), newSQLCommand(), newIndexesCommand(), newRestartsCommand(), newCatalogCommand(),
 	)
 	return root
 }

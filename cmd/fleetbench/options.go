@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // options are the flags that most measurements share.
@@ -34,7 +37,7 @@ func (o *options) flags(c *cobra.Command, groups int) {
 }
 
 func (o *options) fleetFlags(c *cobra.Command) {
-	c.Flags().IntVar(&o.Processes, "processes", 3, "processes, each in a zone of its own")
+	c.Flags().IntVar(&o.Processes, "processes", cmp.Or(o.Processes, 3), "processes, each in a zone of its own")
 	c.Flags().DurationVar(&o.RTT, "rtt", 0, "add at least this round-trip time between the nodes; gossip, fleet/client and HTTP are not delayed")
 	o.runFlags(c)
 }
@@ -58,10 +61,10 @@ func (o *options) usedFlag(c *cobra.Command) {
 
 func (o *options) validate(minProcesses int) error {
 	switch {
-	case o.Processes < minProcesses || o.Processes > 64:
-		return fmt.Errorf("--processes %d: give %d to 64", o.Processes, minProcesses)
-	case o.Groups < 1 || o.Groups > 1_000_000:
-		return fmt.Errorf("--groups %d: give 1 to 1000000", o.Groups)
+	case o.Processes < minProcesses || o.Processes > 128:
+		return fmt.Errorf("--processes %d: give %d to 128", o.Processes, minProcesses)
+	case o.Groups < 1 || o.Groups > catalog.MaxGroups:
+		return fmt.Errorf("--groups %d: give 1 to %d", o.Groups, catalog.MaxGroups)
 	case o.Used < -1 || o.Used > o.Groups:
 		return fmt.Errorf("--used %d: give 0 to the number of groups", o.Used)
 	case o.RTT < 0 || o.RTT > 200*time.Millisecond:

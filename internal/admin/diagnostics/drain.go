@@ -86,7 +86,7 @@ func (in *Inspector) drainOf(c *catalog.Machine, node catalog.Node) view.DrainPr
 	others, returned, waiting := activeBut(c, node.ID), in.returned(c), 0
 	room := planner.RoomIn(c)
 	hasMembers := c.Members()[node.ID] > 0
-	for g := range c.EachGroup() {
+	for g := range c.EachOn(node.ID) {
 		if !hasMembers { // then there is no need to go through all groups
 			break
 		}

@@ -28,7 +28,11 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 			return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, err)
 		}
 	}
-	x, ok := planner.PlacementInput(c, in.NodeLimits, in.Clock.Now()).Explain(g.ID)
+	input, err := in.placementInput(c)
+	if err != nil {
+		return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, err)
+	}
+	x, ok := input.Explain(g.ID)
 	if !ok {
 		return view.Explanation{}, fmt.Errorf("fleet: explain group %q: it was removed a moment ago: %w", name, group.ErrNoGroup)
 	}

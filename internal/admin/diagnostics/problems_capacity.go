@@ -19,10 +19,10 @@ func isNearLimit(used, limit int) bool { return limit >= 10 && used >= limit-lim
 
 // capacityProblems warns before the fleet, or a type that this node knows, has no room for more groups.
 func capacityProblems(c *catalog.Machine, types map[string]group.Type) (out []view.Problem) {
-	if used := c.NumCounted(""); isNearLimit(used, catalog.MaxGroups) {
+	if used := c.NumCounted(""); isNearLimit(used, c.Capacity()) {
 		out = append(out, view.Problem{
 			Kind: groupsLimit, Thing: "fleet",
-			Reason: fmt.Sprintf("the fleet has %d groups, and can have at most %d", used, catalog.MaxGroups),
+			Reason: fmt.Sprintf("the fleet has %d groups, and can have at most %d", used, c.Capacity()),
 			Remedy: "remove groups, or move some types to another fleet",
 		})
 	}

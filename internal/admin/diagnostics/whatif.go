@@ -34,7 +34,10 @@ func (in *Inspector) whatIf(ctx context.Context, c *catalog.Machine, about api.A
 	if err != nil {
 		return fail(err)
 	}
-	input := planner.PlacementInput(c, in.NodeLimits, in.Clock.Now())
+	input, err := in.placementInput(c)
+	if err != nil {
+		return fail(err)
+	}
 	if q := about.WhatIf.Groups; q != nil {
 		if change.Groups, err = changedGroups(c, input.Groups, q); err != nil {
 			return fail(err)
@@ -168,4 +171,16 @@ func groupNames(ids []ident.GroupID, c *catalog.Machine) []string {
 	}
 	slices.Sort(out)
 	return out
+}
+
+// maxExplained is the most used groups of a plan that is made for an operator. Unlike the planner's own, such a plan
+// has all groups in memory, and must not exhaust that of the catalog's leader.
+const maxExplained = 1_000_000
+
+func (in *Inspector) placementInput(c *catalog.Machine) (placement.Input, error) {
+	if used := c.NumGroups(); used > maxExplained {
+		return placement.Input{}, fmt.Errorf("the fleet has %d used groups, and this works with at most %d: "+
+			"see fleetctl balance status instead: %w", used, maxExplained, catalog.ErrRefused)
+	}
+	return planner.PlacementInput(c, in.NodeLimits, in.Clock.Now()), nil
 }

@@ -141,4 +141,6 @@ const (
 	FewLinks Feature = 7
 	// In a large fleet, only a few nodes hold the table of groups, and the others follow a feed.
 	Subscribers Feature = 7
+	// The catalog's snapshots have packed rows, and it takes more than a million groups.
+	PackedCatalog Feature = 7
 )

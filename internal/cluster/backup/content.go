@@ -132,6 +132,8 @@ type Group struct {
 	Kept bool `json:"kept,omitempty"`
 	// Unused are the names of groups that nobody had used. They have all but their names in common, and no state. Name is the first.
 	Unused []string `json:"unused,omitempty"`
+
+	packed *packedNames // in place of Unused, see AddUnused
 }
 
 // groupRecord is the content of kindGroup.
@@ -248,9 +250,10 @@ const (
 	maxRecord = 2 << 20
 	// maxBlock is the maximum size of the records of a block, and of the block without its head.
 	maxBlock = fullBlock + maxRecord + 64<<10
-	// maxList is how much memory the list of groups may need. That is enough for as many groups as a fleet can have. A few kilobytes can
-	// unpack to any number of entries.
-	maxList = 1 << 30
+	// The list of groups may need maxList of memory, and listPerByte more for each byte of the file. That is enough for
+	// as many groups as a fleet can have. Without a limit, a few kilobytes could unpack to any number of entries.
+	maxList     = 1 << 30
+	listPerByte = 64
 )
 
 // ErrNotBackup is returned for a file that is not a backup, or has a newer format.
@@ -296,7 +299,7 @@ func Describe(h Head, entries []Entry) view.Backup {
 		case Missing:
 			v.Missing = append(v.Missing, view.MissingGroup{Group: e.Name, Error: e.Error})
 		case Unused:
-			v.Groups += len(e.Group.Unused)
+			v.Groups += e.NumUnused()
 		case InBase:
 			v.Unchanged++
 			fallthrough

@@ -12,6 +12,7 @@ import (
 	"hash"
 	"hash/crc32"
 	"io"
+	"math"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
@@ -274,6 +275,7 @@ func (r *Reader) nextBlock() error {
 		return r.damaged("block %d cannot be decompressed", number)
 	}
 	r.records = records
+	r.room += min(listPerByte*int(size), math.MaxInt-max(r.room, 0))
 	if skipped > 0 || number != expected {
 		return r.damaged("%d bytes are unreadable, and block %d follows where block %d should be", skipped, number, expected)
 	}

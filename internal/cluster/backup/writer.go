@@ -200,7 +200,7 @@ func (w *Writer) Close() ([]Entry, error) {
 		}
 	}
 	for _, e := range w.entries {
-		e.Chunks = e.sums.count()
+		e.Chunks, e.Group.Unused = e.sums.count(), e.unusedNames()
 		w.json(kindEntry, e)
 	}
 	w.flush()

@@ -71,7 +71,7 @@ func (b *Bootstrap) ServeMembersDigest(ctx context.Context, node ident.NodeID) (
 
 // membersDigest identifies the members that a catalog lists for a node, in any order.
 func membersDigest(c *catalog.Machine, node ident.NodeID) (sum uint64) {
-	for g := range c.EachGroup() {
+	for g := range c.EachOn(node) {
 		m, listed := catalog.MemberOn(g.Target, node)
 		if !listed {
 			m, listed = catalog.MemberOn(g.Configured(), node)

@@ -141,7 +141,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 	}
 	unused := unusedGroups(c, o.Selection) // before the others: one that is used meanwhile is in both
 	for _, e := range unused {
-		head.Groups[e.Type] += len(e.Unused)
+		head.Groups[e.Type] += e.NumUnused()
 	}
 	var kept, living []backup.Group
 	for g := range c.EachGroup() { // of one moment, so that no group is missed while it becomes an archive
@@ -220,12 +220,12 @@ func unusedGroups(c *catalog.Machine, selected view.Selection) (all []backup.Gro
 				continue
 			}
 			at, known := open[one.Spec]
-			if !known || len(all[at].Unused) == backup.MaxUnused {
+			if !known || all[at].NumUnused() == backup.MaxUnused {
 				at, open[one.Spec] = len(all), len(all)
 				all = append(all, backup.Group{Name: one.Name, Type: one.Type, Replicas: one.Replicas, Config: []byte(one.Config),
 					Require: one.Labels.Require.Map(), PreferLeader: one.Labels.PreferLeader.Map()})
 			}
-			all[at].Unused = append(all[at].Unused, one.Name)
+			all[at].AddUnused(one.Name)
 		}
 	}
 	return all

@@ -50,7 +50,12 @@ func (k *keeper) addLayout(ctx context.Context, c *catalog.Machine, old, next *g
 			other.Stage = globalindex.Retired
 		}
 	}
-	l.Below, l.Total = c.NextGroup(), len(c.AllGroupsIf(func(g *catalog.Group) bool { return hasRows(g, next.Type) }))
+	l.Below, l.Total = c.NextGroup(), 0
+	for g := range c.EachGroup() {
+		if hasRows(g, next.Type) {
+			l.Total++
+		}
+	}
 	next.Layouts, next.Rebuild, next.Catalog = append(next.Layouts, l), false, c.ID()
 	if err := k.record(limited, old, next); err != nil {
 		return err

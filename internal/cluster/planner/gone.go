@@ -19,6 +19,9 @@ func (d *decision) findGone() {
 		if node.State != placement.Dead && node.State != placement.Inactive || heard.Alive || d.Catalog.NumHosted(node.ID) > 0 {
 			continue
 		}
+		if d.Catalog.LostTable() && !d.Catalog.Told(node.ID) {
+			continue // it may have groups that nobody else knows, so only an operator may give it up
+		}
 		after := d.limits.ForgetAfter
 		if node.InMemory || node.Departure() == catalog.Leaving || node.Reason == lostWhileLeaving {
 			after = d.limits.PurgeAfter

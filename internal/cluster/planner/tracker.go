@@ -131,6 +131,9 @@ const planned = 1 << 15
 
 // best returns the current plan, or a new one if there is none.
 func (t *tracker) best(d *decision) *placement.Part {
+	if t.plan == nil && t.catalog.NumGroups() >= repairsAloneFrom {
+		t.plan, t.cooldownUntil = d.planRepairs(t.input), 0
+	}
 	if t.plan == nil {
 		t.cooldownUntil = 0
 		plan := placement.PlanPart(t.input.Nodes, placementGroups(t.catalog, d.log.UnixNano(), &t.cooldownUntil), t.input.Policy, planned, d.waits)

@@ -143,7 +143,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 				return !ok || node.State != placement.Active
 			})
 			if len(back) > 0 {
-				for g := range c.EachGroup() {
+				for g := range c.EachOn(r.ID) {
 					if slices.Contains(back, g.Preferred) && (g.Preferred != r.ID || awaitsLeader(g)) {
 						groups = append(groups, g.ID)
 					}
@@ -189,7 +189,7 @@ func (r *Reconciler) mayHaveToMove(c catalog.View) (groups []ident.GroupID) {
 	}) {
 		groups = append(groups, info.Group)
 	}
-	for g := range c.EachGroup() {
+	for g := range c.EachOn(r.ID) {
 		if awaitsLeader(g) {
 			groups = append(groups, g.ID)
 		}

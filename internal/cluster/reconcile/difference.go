@@ -117,7 +117,7 @@ func (d *differences) unlike(c catalog.View, members []engine.Hosted) (missing, 
 		places.Set(m.Group, uint32(i+1))
 	}
 	asListed := make([]bool, len(members))
-	for g := range c.EachGroup() {
+	for g := range c.EachOn(d.node) {
 		m, target := catalog.MemberOn(g.Target, d.node)
 		if place := places.Get(g.ID); place != 0 {
 			asListed[place-1] = target && members[place-1] == engine.Hosted{Group: g.ID, Member: m.ID}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/cache"
@@ -39,11 +40,7 @@ func (r *Router) Holders() []ident.NodeID {
 	var nodes []ident.NodeID
 	first := cmp.Or(r.Catalog.Standing().Leader, ident.NodeID(r.lastHolder.Load()))
 	if v := r.Catalog.View(); v != nil && v.Partial() {
-		for _, n := range v.Nodes() {
-			if n.HoldsTable() && n.ID != r.ID && r.Peers.Hears(n.ID) {
-				nodes = append(nodes, n.ID)
-			}
-		}
+		nodes = slices.DeleteFunc(v.Holders(), func(id ident.NodeID) bool { return id == r.ID || !r.Peers.Hears(id) })
 	} else {
 		nodes = r.Peers.Active()
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 )
@@ -16,7 +17,7 @@ func buildWith(commands ...string) *appversion.Build {
 }
 
 func TestBuildsSurviveASnapshot(t *testing.T) {
-	f := newFixture(t, 4)
+	f := newFixtureUnder(t, feature.Release6, 4)
 	if version := snapshotOf(t, f.m)[0]; version != 13 {
 		t.Errorf("without builds the snapshot has format %d, and release 2 reads 13", version)
 	}

@@ -26,7 +26,8 @@ func (c census) count(g *Group, by int) {
 }
 
 func add[K comparable](counts map[K]int, key K, by int) {
-	if counts[key] += by; counts[key] == 0 {
+	counts[key] += by
+	if by <= 0 && counts[key] == 0 {
 		delete(counts, key)
 	}
 }

@@ -3,12 +3,13 @@ package catalog
 import (
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
 func TestHazard240_OnlyUndrainEndsAnOperatorsDrain(t *testing.T) {
-	f := newFixture(t, 2)
+	f := newFixtureUnder(t, feature.Release6, 2)
 	register := &RegisterNode{ID: 1, Name: "n1", Weight: 1}
 	to := func(s placement.State) Command { return &SetNodeState{ID: 1, To: s} }
 	expect := func(after string, state placement.State, drained bool) {

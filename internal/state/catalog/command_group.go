@@ -116,10 +116,24 @@ func ArchivedError(name string) error {
 
 // roomFor refuses new groups if the fleet would have more than MaxGroups, or more than maxOfType of their type. 0 is no limit.
 func (m *Machine) roomFor(added int, typeName string, maxOfType int) error {
-	if n := m.total(); n+added > MaxGroups {
-		return refuse(ErrLimit, "the fleet has %d groups, and can have %d: remove some first", n, MaxGroups)
+	if n := m.total(); n+added > m.capacity() {
+		return refuse(ErrLimit, "the fleet has %d groups, and can have %d: remove some first", n, m.capacity())
 	}
 	return m.roomInType(added, typeName, maxOfType)
+}
+
+// Capacity returns how many groups the fleet can have. That is MaxGroups, unless nodes of release 6 may take part.
+func (m *Machine) Capacity() int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.capacity()
+}
+
+func (m *Machine) capacity() int {
+	if m.inRows {
+		return MaxGroups
+	}
+	return maxGroupsOfRelease6
 }
 
 // NumCounted returns how many groups count toward the limit of a type, or toward MaxGroups if typeName is empty.
@@ -145,7 +159,7 @@ func (m *Machine) nameFree(name string, replaced ident.GroupID) error {
 	if other, taken := m.groupNamed(name); taken && other.ID != replaced {
 		return refuse(ErrGroupExists, "group %q is %s: remove it first or choose another name", name, other.ID)
 	}
-	if m.unused.Has(unusedGroup{name: name}) {
+	if m.unused.Has(name) {
 		return refuse(ErrGroupExists, "group %q was added already, and nobody has used it: use it, or remove it first", name)
 	}
 	return nil

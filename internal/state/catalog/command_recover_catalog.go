@@ -154,11 +154,11 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	name := m.freeName(a.Name, a.Group)
 	inGroup := m.origin.id.Generation()
-	members := byNode(a.Members)
+	members, progress := byNode(a.Members), &Progress{Epoch: inGroup, Settled: inGroup, NextMember: inGroup}
 	g := &Group{
 		ID: a.Group, Name: name, Created: a.Created, Since: at.time, ConfiguredIndex: a.Index,
 		Spec:       &Spec{Type: a.Type, Replicas: min(len(members), MaxReplicas), Config: string(a.Config), FirstConfig: string(a.FirstConfig)},
-		Membership: &Membership{first: listOf(a.First), Target: members, Progress: &Progress{Epoch: inGroup, Settled: inGroup, NextMember: inGroup}},
+		Membership: &Membership{first: &a.First, Target: members, Progress: progress},
 		Rare:       &Rare{Loaded: a.Loaded, MayLackState: a.Loaded, PhaseEpoch: inGroup, PhaseSince: at.time, Unconfirmed: true},
 	}
 	m.putGroup(g)

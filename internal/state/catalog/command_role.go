@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
@@ -54,7 +55,7 @@ func (s *SetRole) apply(m *Machine, _ moment) (func(*coder), error) {
 		next.Member = ident.MemberID(m.nextMember)
 		m.nextMember++
 	}
-	m.hasLives = true
+	m.inRows = true
 	m.putNode(&next)
 	return nothing, nil
 }
@@ -65,6 +66,19 @@ func (n *Node) HoldsTable() bool { return n.Member != 0 && !n.Subscribes }
 // InService reports whether the node neither drains nor has been given up.
 func (n *Node) InService() bool {
 	return n.State == placement.Active || n.State == placement.Suspect || n.State == placement.Joining
+}
+
+// Holders returns the nodes that hold the table, ordered by identifier.
+func (m *Machine) Holders() (nodes []ident.NodeID) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for id, n := range m.nodes {
+		if n.HoldsTable() {
+			nodes = append(nodes, id)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 func (m *Machine) hasSubscribers() bool {

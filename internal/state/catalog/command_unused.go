@@ -65,9 +65,8 @@ func (a *AddGroups) apply(m *Machine, _ moment) (func(*coder), error) {
 	}
 	r.added = len(fresh)
 	spec := m.shared.spec(&Spec{Type: a.Type, Replicas: a.Replicas, Labels: a.Labels, Config: string(a.Config), FirstConfig: string(a.Config)})
-	for _, name := range fresh {
-		m.putUnused(name, spec)
-	}
+	m.unused.AddNames(fresh, spec)
+	add(m.ofType, a.Type, len(fresh))
 	return r.fields, nil
 }
 

@@ -130,8 +130,8 @@ func (m *Machine) changesSince(from *Cursor) (*update, error) {
 	return u, nil
 }
 
-// A page ends after pageRecords of the node's records, or after pageExamined of all.
-const pageRecords, pageExamined = 4096, 1 << 18
+// A page ends after pageRecords of the node's records.
+const pageRecords = 4096
 
 // page returns some of a node's records. The first page also has those without a name.
 func (m *Machine) page(from *Cursor, limit int) (*update, error) {
@@ -156,13 +156,9 @@ func (m *Machine) page(from *Cursor, limit int) (*update, error) {
 			return true
 		})
 	}
-	examined := 0
-	for g := range named.after(from.After) {
-		if g.concerns(from.Node) {
-			u.groups = append(u.groups, detach(*g))
-		}
-		examined++
-		if len(u.groups) >= limit || examined == pageExamined {
+	for g := range named.on(from.Node, from.After) {
+		u.groups = append(u.groups, detach(*g))
+		if len(u.groups) >= limit {
 			u.after = g.Name
 			break
 		}

@@ -74,7 +74,7 @@ func TestHazard431_AViewFollowsTheTable(t *testing.T) {
 			if got, want := ownPart(l.machine.Load(), node), ownPart(m, node); err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("the view has\n%q, want\n%q: %v", got, want, err)
 			}
-			for g := range l.View().EachGroup() {
+			for g := range l.machine.Load().EachGroup() {
 				if !g.concerns(node) {
 					t.Fatalf("the view has group %q of other nodes", g.Name)
 				}

@@ -52,21 +52,12 @@ func (n *Node) fields(c *coder) {
 }
 
 func (g *Group) fields(c *coder) {
-	g.ownFields(c)
-	g.partFields(c)
-}
-
-func (g *Group) ownFields(c *coder) {
 	id(c, &g.ID)
 	c.string(&g.Name, MaxName)
 	c.int64(&g.Created)
 	c.int64(&g.Since)
 	c.int64(&g.CooldownUntil)
 	c.uint(&g.ConfiguredIndex)
-}
-
-// partFields visits what a group may share with others.
-func (g *Group) partFields(c *coder) {
 	if c.dec != nil {
 		g.Spec, g.Membership, g.Rare = new(Spec), &Membership{Progress: new(Progress)}, new(Rare)
 	}
@@ -86,7 +77,7 @@ func (s *Spec) fields(c *coder) {
 func (m *Membership) fields(c *coder) {
 	first := m.First()
 	if list(c, &first, MaxMembers, member); c.dec != nil {
-		m.first = listOf(first)
+		m.first = &first
 	}
 	list(c, &m.Target, MaxMembers, member)
 	id(c, &m.Preferred)

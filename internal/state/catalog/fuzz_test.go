@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
@@ -65,14 +66,15 @@ func FuzzApply(f *testing.F) {
 }
 
 func FuzzRestore(f *testing.F) {
-	state := snapshotOf(f, full(f).m)
+	state := snapshotOf(f, fullUnder(f, feature.Release6).m)
 	fresh := snapshotOf(f, New())
 	seeds := fuzzseeds.Seeds{}
 	seeds.Bytes("full", state)
 	seeds.Bytes("fresh", fresh)
+	seeds.Bytes("rows", snapshotOf(f, full(f).m))
 	seeds.Add("empty", []byte{})
 	seeds.Add("old-version", fuzzseeds.With(state, 0, versionWithoutBuilds-1))
-	published := full(f)
+	published := fullUnder(f, feature.Release6)
 	published.must(&SetBuild{ID: 2, Boot: 3, Build: buildWith("add")})
 	seeds.Add("builds", snapshotOf(f, published.m))
 	published.must(&SetHistory{Type: "t", Policy: history.Policy{Keep: time.Hour}})

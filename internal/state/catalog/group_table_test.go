@@ -3,8 +3,8 @@ package catalog
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -12,69 +12,15 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
-func checkList(t *testing.T, list groupList, want map[string]Group, after string) {
-	t.Helper()
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return name <= after })
-	for g := range list.after(after) {
-		if len(names) == 0 || *g != want[names[0]] {
-			t.Fatalf("after %q: got %+v, and %d groups are left", after, g, len(names))
-		}
-		names = names[1:]
-	}
-	if len(names) > 0 || list.count != len(want) {
-		t.Fatalf("after %q: %d groups are missing; counted are %d of %d", after, len(names), list.count, len(want))
-	}
-}
-
-// The table grows and shrinks, so that leaves are split and joined. Earlier copies stay as they were.
-func TestGroupTableIsLikeAMap(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	table, model := newGroupTable(), make(map[string]Group)
-	earlier, was := table.clone(), maps.Clone(model)
-	specs := []*Spec{{Type: "a"}, {Type: "b"}, {Type: "c"}}
-	for step := range 40_000 {
-		n := random.IntN(1500)
-		name := fmt.Sprint(n, strings.Repeat("é", n%98))
-		old, had := model[name]
-		if grows := step/10_000%2 == 0; grows == (random.IntN(50) > 0) {
-			g := Group{ident.GroupID(step + 2), name, random.Int64(), random.Int64(), random.Int64(), random.Uint64(), specs[step%3], nobody, usual}
-			if had && step%4 > 0 {
-				g.ID = old.ID
-			}
-			table.put(&g)
-			model[name] = g
-		} else {
-			table.delete(name)
-			delete(model, name)
-		}
-		want, has := model[name]
-		if g, ok := table.named(name); ok != has || ok && *g != want {
-			t.Fatalf("step %d: %q is %+v, want %+v", step, name, g, want)
-		}
-		if had && want.ID != old.ID && table.has(old.ID) {
-			t.Fatalf("step %d: group %s is still found", step, old.ID)
-		}
-		if step%200 != 0 {
-			continue
-		}
-		for _, want := range model {
-			if g, ok := table.withID(want.ID); !ok || *g != want {
-				t.Fatalf("step %d: %s is %+v, want %+v", step, want.ID, g, want)
-			}
-		}
-		if leaves := table.tree.Len(); leaves > 1+len(model)/leastRows || leaves+len(table.free) != len(table.leaves)-1 {
-			t.Fatalf("step %d: %d groups have %d leaves", step, len(model), leaves)
-		}
-		checkList(t, table.groupList, model, name)
-		checkList(t, earlier, was, "")
-		earlier, was = table.clone(), maps.Clone(model)
-	}
-}
-
-// More groups than a leaf has, with more different parts than a snapshot remembers.
+// More groups than a leaf has.
 func TestManyGroupsSurviveASnapshot(t *testing.T) {
+	t.Run("records", func(t *testing.T) { testManyGroups(t, false) })
+	t.Run("rows", func(t *testing.T) { testManyGroups(t, true) })
+}
+
+func testManyGroups(t *testing.T, inRows bool) {
 	m := New()
-	m.nextGroup = 1000
+	m.nextGroup, m.inRows = 1000, inRows
 	for i := range 500 {
 		m.enterGroup(&Group{
 			ID: ident.GroupID(i + 2), Name: fmt.Sprint("g", i), Created: int64(i), Spec: &Spec{Type: fmt.Sprint("t", i%50), Replicas: 1},
@@ -93,7 +39,8 @@ func TestManyGroupsSurviveASnapshot(t *testing.T) {
 		t.Fatalf("the second snapshot differs: %v", err)
 	}
 	for _, want := range m.AllGroups() {
-		if g, ok := restored.GroupByID(want.ID); !ok || g.Name != want.Name || g.Created != want.Created || *g.Spec != *want.Spec || !g.Membership.equal(want.Membership) {
+		if g, ok := restored.GroupByID(want.ID); !ok || g.Name != want.Name || g.Created != want.Created ||
+			*g.Spec != *want.Spec || !reflect.DeepEqual(g.Membership, want.Membership) {
 			t.Fatalf("got %+v, want %+v", g, want)
 		}
 	}
@@ -103,5 +50,72 @@ func TestManyGroupsSurviveASnapshot(t *testing.T) {
 	m.groups.put(&Group{ID: 2, Name: "twice", Spec: new(Spec), Membership: nobody, Rare: usual})
 	if first.Reset(); m.Snapshot()(&first) != nil || restored.Restore(&first) == nil {
 		t.Fatal("a GroupID that repeats is accepted")
+	}
+}
+
+// randomize gives about half of the exported fields below v a value. So a field that rows omit fails the next test.
+func randomize(v reflect.Value, random *rand.Rand) {
+	number := random.Uint64() >> (62 * random.IntN(2)) * random.Uint64N(2)
+	switch {
+	case !v.CanSet():
+	case v.CanInt():
+		v.SetInt(int64(number))
+	case v.CanUint():
+		v.SetUint(number)
+	case v.Kind() == reflect.Bool:
+		v.SetBool(number != 0)
+	case v.Kind() == reflect.String:
+		v.SetString(strings.Repeat("a group b", int(number%3)))
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		randomize(v.Elem(), random)
+	case v.Kind() == reflect.Slice:
+		for i := range int(number % 6) {
+			v.Set(reflect.Append(v, reflect.Zero(v.Type().Elem())))
+			randomize(v.Index(i), random)
+		}
+	default:
+		for i := range v.NumField() {
+			randomize(v.Field(i), random)
+		}
+	}
+}
+
+func TestRowsKeepEveryFieldAndNoHistory(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	groups := make([]*Group, 3000)
+	for i := range groups {
+		var r struct {
+			Group             *Group
+			First, Configured *[]Member
+		}
+		randomize(reflect.ValueOf(&r).Elem(), random)
+		g := r.Group
+		g.ID, g.Name, g.Phase = ident.GroupID(i+2), fmt.Sprint("g", i), g.Phase%Loading
+		g.first, g.configured, groups[i] = r.First, r.Configured, g
+	}
+	snapshot := func() []byte {
+		m := New()
+		m.nextGroup, m.inRows = 5000, true
+		for _, i := range random.Perm(len(groups)) {
+			m.enterGroup(groups[i])
+		}
+		return snapshotOf(t, m)
+	}
+	b, m := snapshot(), New()
+	if err := m.Restore(bytes.NewReader(b)); err != nil || !bytes.Equal(b, snapshot()) {
+		t.Fatalf("the snapshot is unreadable, or depends on the order of the writes: %v", err)
+	}
+	onNode := 0
+	for _, want := range groups {
+		if g, _ := m.Group(want.Name); !reflect.DeepEqual(g, want) {
+			t.Fatalf("got %+v, want %+v", g, want)
+		}
+		if want.concerns(2) {
+			onNode++
+		}
+	}
+	if got := len(slices.Collect(m.EachOn(2))); got != onNode || got == 0 {
+		t.Errorf("%d groups are on a node, want %d", got, onNode)
 	}
 }

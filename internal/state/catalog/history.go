@@ -148,7 +148,7 @@ func (s *SetHistory) apply(m *Machine, at moment) (func(*coder), error) {
 // hasAdopted reports whether a lost command has added a group of a type.
 func (m *Machine) hasAdopted(typeName string) bool {
 	if len(m.origin.lost) > 0 {
-		for g := range m.groups.after("") {
+		for g := range m.groups.list().after("") {
 			if g.Type == typeName && m.givenByLost(g.ID) {
 				return true
 			}
@@ -158,7 +158,7 @@ func (m *Machine) hasAdopted(typeName string) bool {
 }
 
 func (m *Machine) hasAllGroupsEver() bool {
-	return m.nextGroup == uint64(ident.Catalog)+1+uint64(m.groups.count)
+	return m.nextGroup == uint64(ident.Catalog)+1+uint64(m.groups.count())
 }
 
 // putHistory also forgets the losses that no read can reach.

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 )
 
 func TestHazard340_TheCatalogKnowsWhichObjectsAreLost(t *testing.T) {
-	f := newFixture(t, 3)
+	f := newFixtureUnder(t, feature.Release6, 3)
 	typeName := f.add("stays", 1).Type
 	if _, err := f.m.LostAt(typeName, f.m.Time(), 0); !errors.Is(err, group.ErrNoHistory) || snapshotOf(t, f.m)[0] >= versionWithoutHomes {
 		t.Fatalf("without history: %v, format %d", err, snapshotOf(t, f.m)[0])

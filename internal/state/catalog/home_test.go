@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 func TestHomesAreStoredInAFormatOfTheirOwn(t *testing.T) {
-	f := newFixture(t, 3)
+	f := newFixtureUnder(t, feature.Release6, 3)
 	plain := f.add("plain", 1)
 	f.must(&SetHomes{Homes: []Home{{Group: plain.ID, Was: "old news", Zone: "z1"}, {Group: 999, Zone: "z1"}}})
 	if format := snapshotOf(t, f.m)[0]; format > versionWithoutHomes {

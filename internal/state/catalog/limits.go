@@ -24,13 +24,16 @@ const (
 	// MaxMembers is how many members a target or a configuration may have: a
 	// joint configuration has the old and the new ones.
 	MaxMembers  = 2 * MaxReplicas
-	MaxGroups   = 1_000_000
+	MaxGroups   = 10_000_000
 	MaxNodes    = 10_000
 	MaxArchives = 100_000
 	MaxSettings = 1000
 	MaxTargets  = 10_000 // entries of one SetTargets
 	MaxChanges  = 1000   // groups of one ChangeGroups or BeginGroups
 	MaxAdded    = 4000   // groups of one AddGroups
+
+	// maxGroupsOfRelease6 applies until the catalog has feature.PackedCatalog.
+	maxGroupsOfRelease6 = 1_000_000
 
 	// maxListed is more than the groups of any catalog. A recovered one may have more than MaxGroups, see AdoptGroup.
 	maxListed = 1 << 30

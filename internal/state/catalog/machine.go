@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
 )
 
 // Machine is the catalog's state. Apply, AppliedUpTo and Restore must be called one at a time,
@@ -40,16 +41,17 @@ type tables struct {
 
 	// The state. A record is never changed after it was added here.
 	nodes      map[ident.NodeID]*Node
-	groups     *groupTable                // those that have their name
-	apart      *btree.BTreeG[*Group]      // the others, by identifier: archives, and groups that are being loaded
-	ended      *btree.BTreeG[*Ended]      // by time
-	unused     *btree.BTreeG[unusedGroup] // by name
-	settings   map[string]string          // replaced, never changed
+	groups     *groupTable           // those that have their name
+	apart      *btree.BTreeG[*Group] // the others, by identifier: archives, and groups that are being loaded
+	ended      *btree.BTreeG[*Ended] // by time
+	unused     *packed.Table[*Spec]  // by name
+	settings   map[string]string     // replaced, never changed
 	nextGroup  uint64
 	nextMember uint64              // of the catalog's own group
 	origin     origin              // zero in the first catalog of the fleet
 	hasLives   bool                // a SetLife or SetDrain was applied, so all nodes can read lives and drains
 	hasHomes   bool                // a group has had a home, so all nodes can read homes
+	inRows     bool                // all nodes can read the snapshots of feature.PackedCatalog
 	drains     []drain             // the oldest first
 	histories  map[string]*History // by type; replaced, never changed
 	rewind     Rewind
@@ -93,8 +95,8 @@ func (m *Machine) clear() {
 	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
 	m.endedNames, m.endedOfType = make(map[typedName]int), make(map[string]int)
 	m.archives, m.lingering, m.hasLives = make(map[string]*Group), make(map[string]int), false
-	m.unused, m.drains, m.histories, m.rewind = newUnused(), nil, nil, Rewind{}
-	m.settings, m.hasHomes = make(map[string]string), false
+	m.unused, m.drains, m.histories, m.rewind = packed.New[*Spec](), nil, nil, Rewind{}
+	m.settings, m.hasHomes, m.inRows = make(map[string]string), false, false
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
 	m.unsettled, m.shared = btree.NewG(degree, func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}
 }
@@ -121,8 +123,11 @@ func (m *Machine) ApplyUnder(rules int, index uint64, time int64, command []byte
 		return nil, err
 	}
 	at := moment{index: index, time: max(m.time, time), rules: rules}
+	wasInRows := m.inRows
+	m.inRows = wasInRows || feature.PackedCatalog.In(feature.Version(rules)) // the command may need the higher capacity
 	visit, err := c.apply(m, at)
 	if err != nil {
+		m.inRows = wasInRows
 		return nil, err
 	}
 	m.time, m.untold = max(m.time, at.time), true
@@ -232,26 +237,16 @@ func (m *Machine) enterGroup(g *Group) (old *Group) {
 	return old
 }
 
-// enterTable is enterGroup for all groups of a machine without any. They share their parts already. It counts those together that are alike.
+// enterTable is enterGroup for all groups of a machine without any.
 func (m *Machine) enterTable(t *groupTable) {
 	m.groups = t
-	alike := make(map[parts]int)
-	count := func() {
-		for p, number := range alike {
-			m.count(&Group{Spec: p.Spec, Membership: p.Membership, Rare: p.Rare}, number)
-			add(m.ofType, p.Type, number)
-		}
-		clear(alike)
-	}
-	for g := range t.after("") {
+	for g := range t.list().after("") {
 		if !g.settled() {
 			m.unsettled.ReplaceOrInsert(detach(*g))
 		}
-		if alike[g.parts()]++; len(alike) == maxSpecs {
-			count()
-		}
+		m.count(g, 1)
+		m.ofType[g.Type]++
 	}
-	count()
 }
 
 // list adds a group to the tables that find it, or replaces its former record there.

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -19,10 +21,13 @@ type fixture struct {
 	t     testing.TB
 	m     *Machine
 	index uint64
+	rules int // 0 for the newest
 }
 
-func newFixture(t testing.TB, nodes int) *fixture {
-	f := &fixture{t: t, m: New()}
+func newFixture(t testing.TB, nodes int) *fixture { return newFixtureUnder(t, feature.Newest, nodes) }
+
+func newFixtureUnder(t testing.TB, rules, nodes int) *fixture {
+	f := &fixture{t: t, m: New(), rules: rules}
 	for i := range nodes {
 		f.must(&RegisterNode{ID: ident.NodeID(i + 1), Name: fmt.Sprint("n", i+1), Zone: fmt.Sprint("z", i%3), Weight: 1})
 	}
@@ -38,7 +43,7 @@ func (f *fixture) apply(command Command) ([]byte, error) {
 	}
 	f.index++
 	defer f.m.AppliedUpTo(f.index)
-	return DecodeAnswer(EncodeAnswer(f.m.Apply(f.index, int64(f.index)*1000, b)))
+	return DecodeAnswer(EncodeAnswer(f.m.ApplyUnder(cmp.Or(f.rules, feature.Newest), f.index, int64(f.index)*1000, b)))
 }
 
 func (f *fixture) must(command Command) []byte {
@@ -267,7 +272,7 @@ func TestAddGroup(t *testing.T) {
 	}
 	f.refused(add, ErrGroupExists)
 	f.refused(&AddGroup{Name: "x", Type: "t", Replicas: 1, Members: []ident.NodeID{1, 9}}, ErrNoNode)
-	if byID, ok := f.m.GroupByID(2); !ok || *byID != *g {
+	if byID, ok := f.m.GroupByID(2); !ok || !reflect.DeepEqual(byID, g) {
 		t.Errorf("by identifier: %+v", byID)
 	}
 }

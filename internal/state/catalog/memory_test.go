@@ -59,8 +59,7 @@ func BenchmarkMemory(b *testing.B) {
 	}
 }
 
-// BenchmarkMemoryOfMoved reports what a group costs when it was added, and after one of its members was replaced. What the catalog remembers to
-// share parts of records is left out: it takes some megabytes, however many groups there are.
+// BenchmarkMemoryOfMoved reports what a group costs when it was added, and after one of its members was replaced.
 func BenchmarkMemoryOfMoved(b *testing.B) {
 	const groups, nodes = 100_000, 100
 	for range b.N {
@@ -68,7 +67,6 @@ func BenchmarkMemoryOfMoved(b *testing.B) {
 		f := newFixture(b, nodes)
 		random := rand.New(rand.NewPCG(1, 2))
 		report := func(what string) {
-			f.m.shared = shared{}
 			b.ReportMetric(float64(heap()-empty)/groups, "B/"+what)
 		}
 		for i := range groups {

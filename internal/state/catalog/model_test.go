@@ -148,7 +148,7 @@ func checkInvariants(t *rapid.T, m *Machine) {
 		if !g.settled() {
 			unsettled = append(unsettled, g)
 		}
-		if byID, ok := m.GroupByID(g.ID); !ok || *byID != *g {
+		if byID, ok := m.GroupByID(g.ID); !ok || !sameRecord(byID, g) {
 			t.Fatalf("group %s is not found by its identifier", g.Name)
 		}
 		nodes := make(map[ident.NodeID]bool)
@@ -174,7 +174,9 @@ func checkInvariants(t *rapid.T, m *Machine) {
 			t.Fatalf("node %s hosts %d groups, its index has %d", node, hosted[node], got)
 		}
 	}
-	if got := m.Unsettled(); len(got) != len(unsettled) || slices.ContainsFunc(unsettled, func(g *Group) bool { return !slices.ContainsFunc(got, func(o *Group) bool { return *o == *g }) }) {
+	if got := m.Unsettled(); len(got) != len(unsettled) || slices.ContainsFunc(unsettled, func(g *Group) bool {
+		return !slices.ContainsFunc(got, func(o *Group) bool { return sameRecord(o, g) })
+	}) {
 		t.Fatalf("%d groups are unsettled, the index has %d", len(unsettled), len(got))
 	}
 	if got := m.Members(); !maps.Equal(got, members) {
@@ -183,7 +185,7 @@ func checkInvariants(t *rapid.T, m *Machine) {
 	if census := m.Census(); !reflect.DeepEqual(census, placement.Census(counted)) {
 		t.Fatalf("the census is %+v, counted are %+v", census, counted)
 	}
-	groups := m.groups.count + m.apart.Len()
+	groups := m.groups.count() + m.apart.Len()
 	ofType := 0
 	for _, n := range m.ofType {
 		ofType += n
@@ -191,8 +193,8 @@ func checkInvariants(t *rapid.T, m *Machine) {
 	if len(m.endedByID) != m.ended.Len() || ofType != groups+m.ended.Len()+m.unused.Len() {
 		t.Fatalf("%d groups, %d ended and %d unused ones, counted are %v", groups, m.ended.Len(), m.unused.Len(), m.ofType)
 	}
-	for g := range m.groups.after("") {
-		if m.unused.Has(unusedGroup{name: g.Name}) {
+	for g := range m.groups.list().after("") {
+		if m.unused.Has(g.Name) {
 			t.Fatalf("group %s is used and unused", g.Name)
 		}
 	}
@@ -257,4 +259,10 @@ func TestConcurrentReaders(t *testing.T) {
 	}
 	close(stop)
 	readers.Wait()
+}
+
+func sameRecord(a, b *Group) bool {
+	one, _ := pack(a.fields)
+	two, _ := pack(b.fields)
+	return bytes.Equal(one, two)
 }

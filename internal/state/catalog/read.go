@@ -90,8 +90,8 @@ func (m *Machine) Groups(after string, limit int) []*Group {
 }
 
 func (m *Machine) groupsAfter(name string, limit int) []*Group {
-	groups := make([]*Group, 0, min(limit, m.groups.count))
-	for g := range m.groups.after(name) {
+	groups := make([]*Group, 0, min(limit, m.groups.count()))
+	for g := range m.groups.list().after(name) {
 		if groups = append(groups, detach(*g)); len(groups) >= limit {
 			break
 		}
@@ -151,13 +151,34 @@ func (m *Machine) Unsettled() []*Group {
 func (m *Machine) NumGroups() int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.groups.count
+	return m.groups.count()
 }
 
 // HostedBy returns the groups that have a member on a node, in their target or in the last
-// reported configuration. It reads the records of all groups.
+// reported configuration.
 func (m *Machine) HostedBy(node ident.NodeID) []*Group {
-	return m.AllGroupsIf(func(g *Group) bool { return g.HostedBy(node) })
+	var groups []*Group
+	for g := range m.EachOn(node) {
+		if g.HostedBy(node) {
+			groups = append(groups, detach(*g))
+		}
+	}
+	return groups
+}
+
+// EachOn is EachGroup for the groups of which a node may have a member. It passes the others much faster.
+func (m *Machine) EachOn(node ident.NodeID) iter.Seq[*Group] {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	named, apart := m.groups.clone(), m.apart.Clone()
+	return func(yield func(*Group) bool) {
+		for g := range named.on(node, "") {
+			if !yield(g) {
+				return
+			}
+		}
+		apart.Ascend(func(g *Group) bool { return !g.concerns(node) || yield(g) })
+	}
 }
 
 // NumHosted returns how many groups HostedBy would return.

@@ -62,9 +62,8 @@ type Member struct {
 
 // Group is what the fleet knows about a group.
 //
-// A fleet may have a million groups, and most of them are alike. So a record has only what differs from group to group. The rest is in
-// parts, which groups with equal values share in memory. Read their fields like those of the record: g.Type, g.Target. To change one,
-// change a copy, see [Group.copy].
+// Most groups are alike, so records may share their parts. Read their fields like those of the record: g.Type,
+// g.Target. To change one, change a copy, see [Group.copy].
 //
 // The record exists before the members: a node starts one only after First is committed, and First never changes after that.
 // So a record without First could stand for a group that nobody has used yet. Its nodes could still be chosen anew, until a
@@ -100,8 +99,8 @@ type Membership struct {
 	Target    []Member     // the members that it should have, by node
 	Preferred ident.NodeID // which member of the target should lead, 0 if none
 
-	configured *[]Member   // nil if they are those of Target, see Configured
-	first      *memberList // nil if they are those of Target, see First
+	configured *[]Member // nil if they are those of Target, see Configured
+	first      *[]Member // nil if they are those of Target, see First
 	*Progress
 }
 
@@ -110,7 +109,7 @@ func (m *Membership) First() []Member {
 	if m.first == nil {
 		return m.Target
 	}
-	return m.first.all()
+	return *m.first
 }
 
 // Configured returns all members as the group's leader last reported them, by node.
@@ -166,7 +165,7 @@ type Rare struct {
 func (g *Group) copy() *Group {
 	next, spec, members, progress, rare := *g, *g.Spec, *g.Membership, *g.Progress, *g.Rare
 	configured := g.Configured()
-	members.first, members.configured, members.Progress = listOf(g.First()), &configured, &progress // Target may change
+	members.first, members.configured, members.Progress = new(g.First()), &configured, &progress // Target may change
 	next.Spec, next.Membership, next.Rare = &spec, &members, &rare
 	return &next
 }
@@ -202,7 +201,10 @@ func (g *Group) HostedBy(node ident.NodeID) bool {
 
 // hosts returns the nodes in Target and Configured.
 func (g *Group) hosts() []ident.NodeID {
-	nodes := append(nodesOf(g.Target), nodesOf(g.Configured())...)
+	nodes := nodesOf(g.Target)
+	if g.configured != nil {
+		nodes = append(nodes, g.ConfiguredNodes()...)
+	}
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
 }

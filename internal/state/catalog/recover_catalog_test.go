@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
 )
 
 // recoveredFrom returns the catalog that continues from a copy. Only the node has a member of it.
@@ -204,9 +206,12 @@ func TestHazard113_AFullCatalogAdoptsGroups(t *testing.T) {
 	left := copyOf(t, f.m)
 	lost := f.add("lost", 1)
 	r := recoveredFrom(t, left, ident.Catalog.NextCatalog(0), 1)
-	for i := range MaxGroups {
-		r.m.unused.ReplaceOrInsert(unusedGroup{name: strconv.Itoa(MaxGroups + i)})
-	}
+	r.rules, r.m.inRows = feature.Release6, false // with the smaller limit
+	r.m.unused.Fill(func(yield func(string, packed.Content[*Spec]) bool) {
+		for i := range maxGroupsOfRelease6 {
+			yield(strconv.Itoa(MaxGroups+i), packed.Content[*Spec]{})
+		}
+	})
 	r.must(adopt(lost))
 	if g, ok := r.m.Group("lost"); !ok || g.ID != lost.ID {
 		t.Errorf("it is %+v", g)
@@ -214,4 +219,6 @@ func TestHazard113_AFullCatalogAdoptsGroups(t *testing.T) {
 	if _, err := r.apply(&AddGroup{Name: "new", Type: "t", Replicas: 1, Members: []ident.NodeID{1}}); !errors.Is(err, ErrLimit) {
 		t.Errorf("another group is added: %v", err)
 	}
+	r.rules = feature.Newest
+	r.add("new", 1)
 }

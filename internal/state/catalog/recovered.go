@@ -201,11 +201,7 @@ func (m *Machine) continueAs(r *RecoverCatalog, onlyHead bool, at moment) {
 		}
 		m.nodes[next.ID] = &next
 	}
-	var all []*Group
-	for g := range eachGroup(m.groups.groupList, m.apart) {
-		all = append(all, detach(*g))
-	}
-	for _, known := range all {
+	for known := range eachGroup(m.groups.clone(), m.apart.Clone()) {
 		next := known.copy()
 		if next.Phase == Loading { // it may serve by now, or never
 			next.Phase, next.PhaseSince, next.MayLackState = Serving, at.time, true
@@ -254,7 +250,7 @@ func (m *Machine) freeName(name string, id ident.GroupID) string {
 
 func (m *Machine) nameTaken(name string) bool {
 	_, taken := m.groupNamed(name)
-	return taken || m.unused.Has(unusedGroup{name: name})
+	return taken || m.unused.Has(name)
 }
 
 // FirstMember is the first member of the catalog's group.

@@ -13,11 +13,12 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
 )
 
 const (
 	snapshotVersion = 18
-	// versionWithoutSubscribers is the format of release 6. It is written while no node subscribes, see SetRole.
+	// versionWithoutSubscribers is the format of release 6. It is written until the cluster version has risen.
 	versionWithoutSubscribers = 17
 	// versionWithoutHomes is the format of release 5. It is written until a group has had a home, see SetHomes.
 	versionWithoutHomes = 16
@@ -42,8 +43,9 @@ type image struct {
 	apartTree                    *btree.BTreeG[*Group]
 	ended                        []*Ended              // by time; only of an image that was read
 	endedTree                    *btree.BTreeG[*Ended] // the ended groups of an image that will be written
-	unused                       *btree.BTreeG[unusedGroup]
-	settings                     []setting // by key
+	unusedList                   packed.List[*Spec]    // of an image that will be written
+	unused                       *packed.Table[*Spec]  // of one that was read
+	settings                     []setting             // by key
 	drains                       []drain
 	histories                    []*History // by type
 	rewind                       Rewind
@@ -61,11 +63,12 @@ func (m *Machine) image() *image {
 	m.mu.Lock() // cloning a tree marks both sides as shared, which is a write
 	defer m.mu.Unlock()
 	img := &image{index: m.index, time: m.time, nextGroup: m.nextGroup, nextMember: m.nextMember, origin: m.origin, groups: m.groups.clone(), apartTree: m.apart.Clone(),
-		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings), drains: slices.Clone(m.drains)}
+		endedTree: m.ended.Clone(), unusedList: m.unused.Clone(),
+		settings: sortedSettings(m.settings), drains: slices.Clone(m.drains)}
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	img.histories, img.rewind = m.sortedHistories(), m.rewind
 	img.version, img.hasHomes = versionWithoutBuilds, m.hasHomes
-	if m.hasSubscribers() {
+	if m.inRows {
 		img.version = snapshotVersion
 	} else if m.hasHomes {
 		img.version = versionWithoutSubscribers
@@ -84,10 +87,10 @@ func (img *image) write(w io.Writer) error {
 	c := &coder{enc: msgpack.NewEncoder(out)}
 	img.head(c)
 	list(c, &img.nodes, MaxNodes, record[Node])
-	writeGroups(c, img.groups)
+	img.writeGroups(c)
 	writeTree(c, img.apartTree)
 	writeTree(c, img.endedTree)
-	writeUnused(c, img.unused)
+	img.writeUnused(c)
 	img.tail(c)
 	if c.err == nil {
 		c.err = out.Flush()
@@ -108,16 +111,12 @@ func writeTree[T fielder](c *coder, tree *btree.BTreeG[T]) {
 }
 
 func (img *image) read(r io.Reader) error {
-	in := bufio.NewReaderSize(r, 4*maxPartBytes) // the decoder reads from it without a buffer of its own
-	groups := &groupReader{in: in, shared: &img.shared}
+	in := bufio.NewReaderSize(r, 4<<10) // the decoder reads from it without a buffer of its own
 	c := &coder{dec: msgpack.NewDecoder(in)}
 	img.head(c)
 	list(c, &img.nodes, MaxNodes, record[Node])
-	img.table = groups.readTable(c, img.nextGroup)
-	list(c, &img.apart, maxListed, func(c *coder, g **Group) {
-		*g = new(Group)
-		groups.read(c, *g)
-	})
+	img.readGroups(c)
+	list(c, &img.apart, maxListed, record[Group])
 	list(c, &img.ended, maxListed, record[Ended])
 	img.readUnused(c)
 	img.tail(c)
@@ -208,7 +207,7 @@ func readImage(r io.Reader) (*image, error) {
 func (m *Machine) take(img *image) {
 	m.clear()
 	m.shared, m.hasLives = img.shared, img.version > versionWithoutLives
-	m.hasHomes = img.hasHomes || img.version == versionWithoutSubscribers
+	m.hasHomes, m.inRows = img.hasHomes || img.version == versionWithoutSubscribers, img.hasRows()
 	m.index, m.seen, m.time, m.nextGroup = img.index, img.index, img.time, img.nextGroup
 	m.takeHead(img)
 	m.enterTable(img.table)
@@ -219,10 +218,9 @@ func (m *Machine) take(img *image) {
 		m.enterEnded(e)
 	}
 	m.unused = img.unused
-	m.unused.Ascend(func(row unusedGroup) bool {
-		add(m.ofType, row.spec.Type, 1)
-		return true
-	})
+	for row := range m.unused.After("") {
+		m.ofType[row.Shared.Type]++
+	}
 }
 
 // takeHead replaces all that is not a part of the table.
@@ -262,7 +260,7 @@ func (img *image) check() error {
 	}
 	slices.Sort(ids)
 	for i, id := range ids {
-		if i > 0 && id == ids[i-1] || uint64(id) >= img.nextGroup || id <= ident.Catalog || img.table.has(id) {
+		if i > 0 && id == ids[i-1] || uint64(id) >= img.nextGroup || id <= ident.Catalog || img.table.rows.HasID(id) {
 			return errWrongID(id)
 		}
 	}
@@ -290,17 +288,16 @@ func (img *image) check() error {
 
 // usedAndUnused returns a name that is in both lists. It goes through the shorter one.
 func (img *image) usedAndUnused() (name string, found bool) {
-	if img.unused.Len() < img.table.count {
-		img.unused.Ascend(func(row unusedGroup) bool {
-			_, found = img.table.named(row.name)
-			name = row.name
-			return !found
-		})
-		return name, found
+	if img.unused.Len() < img.table.count() {
+		return nameInBoth(img.unused.List, img.table.rows.List)
 	}
-	for g := range img.table.after("") {
-		if img.unused.Has(unusedGroup{name: g.Name}) {
-			return g.Name, true
+	return nameInBoth(img.table.rows.List, img.unused.List)
+}
+
+func nameInBoth[A, B comparable](a packed.List[A], b packed.List[B]) (name string, found bool) {
+	for row := range a.After("") {
+		if b.Has(row.Name()) {
+			return row.Name(), true
 		}
 	}
 	return "", false

@@ -8,13 +8,16 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 func pipe(t testing.TB, m *Machine) io.Reader { return bytes.NewReader(snapshotOf(t, m)) }
 
-func full(t testing.TB) *fixture {
-	f := newFixture(t, 4)
+func full(t testing.TB) *fixture { return fullUnder(t, feature.Newest) }
+
+func fullUnder(t testing.TB, rules int) *fixture {
+	f := newFixtureUnder(t, rules, 4)
 	f.add("a", 1, 2, 3)
 	b := f.add("b", 2, 3, 4)
 	f.must(&AddGroup{Name: "c", Type: "t", Replicas: 1, Config: []byte{}, Members: []ident.NodeID{1}})

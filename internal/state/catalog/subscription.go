@@ -113,7 +113,7 @@ func (l *Local) Subscribe(node ident.NodeID, hosted func() []Replica, fetch func
 	m, err := loadView(node, from, func() []Replica {
 		all := hosted()
 		if old != nil && old.ID() != from.Catalog { // the node may still be starting these
-			for g := range old.EachGroup() {
+			for g := range old.EachOn(node) {
 				if own, listed := g.MemberOn(node); listed {
 					all = append(all, Replica{Group: g.ID, Member: own.ID})
 				}

@@ -31,6 +31,7 @@ type View interface {
 	Partial() bool
 
 	Nodes() []Node
+	Holders() []ident.NodeID
 	Node(ident.NodeID) (Node, bool)
 	FindNode(string) (Node, error)
 	Names() Names
@@ -54,7 +55,7 @@ type View interface {
 	Group(name string) (*Group, bool)
 	GroupByID(ident.GroupID) (*Group, bool)
 	Ended(ident.GroupID) (*Ended, bool)
-	EachGroup() iter.Seq[*Group]
+	EachOn(ident.NodeID) iter.Seq[*Group]
 	MayExist(ident.GroupID) bool
 	NumHosted(ident.NodeID) int
 	Changes(since uint64) (groups []ident.GroupID, nodes []ident.NodeID, index uint64, complete bool)
@@ -130,11 +131,10 @@ func (m *Machine) advance(u *checkedUpdate) (changed bool, err error) {
 		// Readers have passed this index, and would miss changes under it. They come again with the whole entry.
 		return false, nil
 	}
-	changed = u.index > m.index
 	m.merge(u)
 	m.index = u.index
 	m.ring.end(u.index)
-	return changed, nil
+	return true, nil
 }
 
 // merge replaces the values that an update has.

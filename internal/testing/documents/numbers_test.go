@@ -30,7 +30,8 @@ var numbers = []struct{ document, source string }{
 	{"Group or type name | 200 bytes", "MaxNameBytes = 200"},
 	{"Operation name | 100 bytes", "maxOperationName = 100"},
 	{"Node or zone name | 64 bytes", "len(zone) > 64"},
-	{"Nodes in a fleet | 10,000 | | | Groups in a fleet | 1,000,000 | Includes unused and lingering groups | | Archives in a fleet | 100,000", "MaxGroups = 1_000_000 MaxNodes = 10_000 MaxArchives = 100_000"},
+	{"Nodes in a fleet | 10,000 | | | Groups in a fleet | 10,000,000 | Includes unused and lingering groups | | " +
+		"Archives in a fleet | 100,000", "MaxGroups = 10_000_000 MaxNodes = 10_000 MaxArchives = 100_000"},
 	{"sends at most 2 snapshots and receives at most 2", "SnapshotsIn: 2, SnapshotsOut: 2"},
 	{"aborted after 30 s without progress", "c.stall, 30*time.Second"},
 	{"segments are 16 MiB", "maxSegmentBytes = 16 << 20"},

@@ -155,3 +155,33 @@ func upgradeWhileStopped(t *testing.T, ctx context.Context, f *localfleet.Fleet,
 	must(t, last.Restart(ctx))
 	settle()
 }
+
+// After the last node is upgraded, three of the twelve give up their copies of the catalog.
+func TestUpgradeOfTwelveNodes(t *testing.T) {
+	integration.OnlyMore(t)
+	today, all := Binary(t), releases.All(t)
+	f, l := loaded(t, localfleet.Config{Binary: all[len(all)-1].Build(t, "./cmd/fleetd"), Nodes: 12}, 24)
+	ctx := within(t, 10*time.Minute)
+	for _, n := range f.Nodes() {
+		must(t, n.Stop(ctx))
+		n.Binary = today
+		must(t, n.Restart(ctx))
+		progress(t, ctx, l)
+	}
+	await(t, ctx, f, "three nodes to subscribe", func(view.Status) error {
+		subscribers := 0
+		for _, n := range f.Nodes() {
+			if strings.Contains(localfleet.LastLines(n.Log, 10_000), "follows only its own groups") {
+				subscribers++
+			}
+		}
+		if subscribers < 3 {
+			return fmt.Errorf("%d do", subscribers)
+		}
+		return nil
+	})
+	f.KillAll()
+	must(t, f.StartAll(ctx))
+	progress(t, ctx, l)
+	finish(t, ctx, l)
+}
