@@ -2,6 +2,7 @@ package planner
 
 import (
 	"bytes"
+	"reflect"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ func TestWhatWasBegunToEndAGroupIsFinished(t *testing.T) {
 		f.do()
 		f.after(alone)
 		for range 2 {
-			if d := f.do(); len(d.Abandoned) != 1 || *d.Abandoned[0] != *f.group("g000") {
+			if d := f.do(); len(d.Abandoned) != 1 || !reflect.DeepEqual(d.Abandoned[0], f.group("g000")) {
 				t.Fatalf("%d: later it is to finish %v", phase, d.Abandoned)
 			}
 		}
@@ -81,7 +82,7 @@ func TestHazard87_AGroupThatMayLackItsStateIsChecked(t *testing.T) {
 		t.Errorf("its leader gets no time to report: %v", d.Abandoned)
 	}
 	f.after(2 * LoadGrace)
-	if d := f.do(); len(d.Abandoned) != 1 || *d.Abandoned[0] != *f.group("new") {
+	if d := f.do(); len(d.Abandoned) != 1 || !reflect.DeepEqual(d.Abandoned[0], f.group("new")) {
 		t.Errorf("checked are %v", d.Abandoned)
 	}
 	f.apply(&catalog.Report{Group: f.group("new").ID, Index: 2, Members: f.group("new").First(), Confirmed: true})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -407,7 +408,7 @@ func (r *Reconciler) isCurrent(l *ledGroup) bool {
 		return false
 	}
 	g, exists := c.GroupByID(l.id)
-	return exists && l.record != nil && *g == *l.record
+	return exists && l.record != nil && (*g == *l.record || reflect.DeepEqual(g, l.record)) // each read may decode it
 }
 
 func (r *Reconciler) nextStep(s *consensus.Status, t target) step {

@@ -62,7 +62,7 @@ func TestSetTargetsAndReport(t *testing.T) {
 	// catalog did not assign it.
 	f.must(&Report{Group: a.ID, Index: 50, Members: []Member{{3, 3}}})
 	f.must(&Report{Group: a.ID, Index: 49, Members: []Member{{3, 3}}})
-	if again, _ := f.m.Group("a"); *again != *g {
+	if again, _ := f.m.Group("a"); !sameRecord(again, g) {
 		t.Error("an older report changed the group")
 	}
 	f.must(&Report{Group: a.ID, Index: 51, Members: []Member{{77, 4}}})

@@ -35,7 +35,7 @@ func TestHazard69_AGroupBeginsOnce(t *testing.T) {
 		t.Fatalf("%+v", first)
 	}
 	f.must(begin("a", 3, 4, 5))
-	if now, _ := f.m.Group("a"); *now != *first {
+	if now, _ := f.m.Group("a"); !sameRecord(now, first) {
 		t.Errorf("it began again as %+v", now)
 	}
 	f.refused(begin("b", 1, 9), ErrNoNode)
@@ -84,7 +84,7 @@ func TestHazard36_GroupsAreCreatedTogetherOnce(t *testing.T) {
 		t.Errorf("%+v, and the preferred node must have the member that leads first", a)
 	}
 	f.must(create(3, "a", "b"))
-	if again, _ := f.m.Group("a"); *again != *a || f.m.NumUnused() != 0 {
+	if again, _ := f.m.Group("a"); !sameRecord(again, a) || f.m.NumUnused() != 0 {
 		t.Errorf("it was created again as %+v", again)
 	}
 	f.refused(create(3, "b", "c"), group.ErrTooManyGroups)

@@ -123,9 +123,6 @@ func (f *fleetRun) start() {
 	if p.slowDisks {
 		f.slowDisks()
 	}
-	if f.plan.script != nil {
-		f.plan.script(f)
-	}
 	if p.recovers {
 		f.after(time.Duration(5*time.Second)+time.Duration(f.about(5*time.Second)), f.loseCatalog)
 	}

@@ -60,24 +60,23 @@ type Plan struct {
 	round                   time.Duration // between two rounds of gossip
 	purgeAfter, settle      time.Duration
 	callTimeout, lateJoiner time.Duration
-	rarely                  time.Duration   // added to the pauses of callRarely; NewPlan does not draw it
-	leisure                 time.Duration   // likewise for the visitors of rooms and the tellers of the bank
-	rooms                   bool            // there are groups that are created on first use
-	bank                    bool            // there are transactions and messages
-	functions               bool            // some of these transactions are functions
-	rowsOnDisk              bool            // tables go to the disk after a few rows
-	countsTrips             bool            // calls have limits in round trips, which assume the normal cache of routes
-	indexStep, indexQueue   int             // the fields of program.IndexLimits
-	trueClocks              bool            // nodes start with the true time
-	caseErases              bool            // the case of a model asks for erases, and checks them itself
-	script                  func(*fleetRun) // of a test; it runs when the faults begin
-	slowDisks               bool            // see fleetRun.slowDisks; no seed draws it
-	tcp                     bool            // connections hang and close as real ones do, see breakLink; no seed draws it
-	follows                 bool            // leaders follow their callers, and each group is called from one zone
-	oneMove                 bool            // an operator allows one move at a time from the beginning
-	operates                bool            // it ends with fleetRun.operate, whatever its seed
-	rivals                  bool            // two operators recover each lost catalog, not only some
-	recovers                bool            // the catalog loses the majority of its voters, and is recovered: every eighth seed
+	rarely                  time.Duration // added to the pauses of callRarely; NewPlan does not draw it
+	leisure                 time.Duration // likewise for the visitors of rooms and the tellers of the bank
+	rooms                   bool          // there are groups that are created on first use
+	bank                    bool          // there are transactions and messages
+	functions               bool          // some of these transactions are functions
+	rowsOnDisk              bool          // tables go to the disk after a few rows
+	countsTrips             bool          // calls have limits in round trips, which assume the normal cache of routes
+	indexStep, indexQueue   int           // the fields of program.IndexLimits
+	trueClocks              bool          // nodes start with the true time
+	caseErases              bool          // the case of a model asks for erases, and checks them itself
+	slowDisks               bool          // see fleetRun.slowDisks; no seed draws it
+	tcp                     bool          // connections hang and close as real ones do, see breakLink; no seed draws it
+	follows                 bool          // leaders follow their callers, and each group is called from one zone
+	oneMove                 bool          // an operator allows one move at a time from the beginning
+	operates                bool          // it ends with fleetRun.operate, whatever its seed
+	rivals                  bool          // two operators recover each lost catalog, not only some
+	recovers                bool          // the catalog loses the majority of its voters, and is recovered: every eighth seed
 }
 
 // Size says how many nodes, groups and clients a run has.
