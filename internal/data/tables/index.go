@@ -225,7 +225,8 @@ func (tx *Tx) entriesOf(t *Table, r *record, x *Index) (scratch rows.Reader, err
 	}
 	switch {
 	case t.declared(s) < 0:
-		if err = notReady("it is built at the first call after the builds of all members have it"); s != nil && s.Built {
+		err = notReady("it is built at the first call after the builds of all members have it")
+		if s != nil && (s.Built || s.Enforced) { // a leader that has a stale unique index rebuilds it at once
 			err = &Elsewhere{error: err, Table: t.Name, Mark: s.mark()}
 		}
 		return nil, err
