@@ -143,4 +143,6 @@ const (
 	Subscribers Feature = 7
 	// The catalog's snapshots have packed rows, and it takes more than a million groups.
 	PackedCatalog Feature = 7
+	// The catalog does not take back a move that has reached its target meanwhile.
+	FinishedMoves Feature = 7
 )

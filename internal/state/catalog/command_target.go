@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -81,12 +82,12 @@ func (s *SetTargets) apply(m *Machine, at moment) (func(*coder), error) {
 	m.time = max(at.time, s.Now)
 	outcomes := make([]TargetOutcome, len(s.Targets))
 	for i, t := range s.Targets {
-		outcomes[i] = m.setTarget(t, m.time)
+		outcomes[i] = m.setTarget(t, m.time, at.rules)
 	}
 	return outcomesResult(&outcomes), nil
 }
 
-func (m *Machine) setTarget(t Target, now int64) TargetOutcome {
+func (m *Machine) setTarget(t Target, now int64, rules int) TargetOutcome {
 	g, ok := m.groupWithID(t.Group)
 	if !ok {
 		return TargetOutcome{Group: t.Group, Err: group.ErrNoGroup}
@@ -115,6 +116,11 @@ func (m *Machine) setTarget(t Target, now int64) TargetOutcome {
 		next.Target = append(next.Target, member)
 	}
 	if next.Preferred == g.Preferred && slices.Equal(next.Target, g.Target) {
+		return outcome
+	}
+	hasArrived := g.Epoch > 1 && g.Settled == g.Epoch && !slices.Equal(next.Target, g.Target)
+	if t.Back && hasArrived && feature.FinishedMoves.In(feature.Version(rules)) {
+		outcome.Err = ErrEpochMoved // the move has ended since the planner gave up on it
 		return outcome
 	}
 	if t.Cause.ByOperator && g.Home != "" && t.Preferred != 0 { // otherwise the planner would take the leadership back

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -167,5 +168,18 @@ func TestReportsSkipThoseThatAreRefused(t *testing.T) {
 	f.must(&Reports{All: []Report{{Group: 99, Index: 5, Epoch: 2, Members: members}, {Group: a.ID, Index: 5, Epoch: 2, Members: members}}})
 	if g, _ := f.m.Group("a"); g.Settled != 2 || !slices.Equal(g.Configured(), members) {
 		t.Errorf("%+v", g)
+	}
+}
+
+func TestAMoveThatHasEndedIsNotTakenBack(t *testing.T) {
+	for rules, want := range map[int]ident.NodeID{feature.Release6: 1, feature.Newest: 2} {
+		f := newFixtureUnder(t, rules, 2)
+		id := f.add("a", 1).ID
+		f.must(&SetTargets{Targets: []Target{{Group: id, IfEpoch: 1, Members: []ident.NodeID{2}}}})
+		f.must(&Report{Group: id, Index: 5, Members: []Member{{2, 2}}, Epoch: 2})
+		f.must(&SetTargets{Targets: []Target{{Group: id, IfEpoch: 2, Members: []ident.NodeID{1}, Back: true}}})
+		if g, _ := f.m.Group("a"); g.Target[0].Node != want {
+			t.Errorf("with cluster version %d, the target is %v, want node %d", rules, g.Target, want)
+		}
 	}
 }
