@@ -79,6 +79,9 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 	if i < 0 && is != nil && s.Enforced {
 		return mismatch(t.Name, s.mark(), fmt.Sprintf("it has a unique index %q that this build lacks or has changed: finish the deploy, or declare it with DroppedIndexes", s.Name))
 	}
+	if i < 0 && s.Enforced && tx.isCanaryFor(t, s) {
+		return mismatch(t.Name, s.mark(), fmt.Sprintf("most members have another form of its unique index %q", s.Name))
+	}
 	if i < 0 || was == nil {
 		tx.reset(t, s)
 		return nil
@@ -131,6 +134,15 @@ func (tx *Tx) removeEntry(s *storedIndex, space string, indexed, key []byte) {
 		tx.set(duplicateSpace(space), indexed, nil)
 	}
 	s.noteReady()
+}
+
+// isCanaryFor reports whether this build has changed an index, and most members still have the stored form. One of them
+// should then delete a row, because this build would leave the table's indexes stale until the end of the deploy.
+func (tx *Tx) isCanaryFor(t *Table, s *storedIndex) bool {
+	members := tx.leader.Members
+	return slices.ContainsFunc(t.Indexes, func(x *Index) bool {
+		return x.Name == s.Name && !members.MostHave(t.Name, t.begun(x).mark()) && members.MostHave(t.Name, s.mark())
+	})
 }
 
 // reset makes an index stale. A leader whose build has it builds it again.
