@@ -188,10 +188,10 @@ func (e Entry) Each() []Entry {
 	if e.Place != Unused {
 		return []Entry{e}
 	}
-	all := make([]Entry, len(e.Group.Unused))
-	for i, name := range e.Group.Unused {
+	all := make([]Entry, e.NumUnused())
+	for i, name := range e.unusedNames() {
 		all[i] = e
-		all[i].Name, all[i].Group.Unused = name, nil
+		all[i].Name, all[i].Group.Unused, all[i].packed = name, nil, nil
 	}
 	return all
 }

@@ -120,6 +120,7 @@ func (r *Reader) Next() (*Group, error) {
 				return nil, r.damaged("its list has more groups than a fleet can have")
 			}
 			e.sums = r.sums[e.ID]
+			e.packIfFull()
 			r.entries = append(r.entries, e)
 		case kindEnd:
 			r.finished = true

@@ -129,7 +129,8 @@ func (r *restoration) next(ctx context.Context) (more bool, err error) {
 }
 
 func (r *restoration) addUnused(ctx context.Context, g Group) error {
-	g.Unused = slices.DeleteFunc(slices.Clone(g.Unused), func(name string) bool { return !r.selected.Has(name, g.Type) })
+	g.Unused, g.packed = slices.Clone(g.unusedNames()), nil
+	g.Unused = slices.DeleteFunc(g.Unused, func(name string) bool { return !r.selected.Has(name, g.Type) })
 	if len(g.Unused) == 0 {
 		return nil
 	}

@@ -2,22 +2,31 @@ package backup
 
 import "strings"
 
-// packedNames has the names of a full record, which a backup of millions of groups keeps until its end.
+// packedNames has the names of a full record, which writers and readers keep until the end of a backup.
 type packedNames struct {
 	prefix string
-	lines  string // the rest of each name; none has a control character
+	lines  string // the rest of each name
 }
 
 // AddUnused adds a name to a record for a Writer. It must come after the others, of which there must be fewer than
 // MaxUnused. A full record keeps its names in less memory, and no longer in Unused.
 func (g *Group) AddUnused(name string) {
 	g.Unused = append(g.Unused, name)
-	if len(g.Unused) < MaxUnused {
+	g.packIfFull()
+}
+
+func (g *Group) packIfFull() {
+	if len(g.Unused) != MaxUnused {
 		return
 	}
-	prefix := name
-	for !strings.HasPrefix(g.Unused[0], prefix) {
-		prefix = prefix[:len(prefix)-1]
+	prefix := g.Unused[0]
+	for _, name := range g.Unused {
+		if strings.Contains(name, "\n") { // only in a malformed file
+			return
+		}
+		for !strings.HasPrefix(name, prefix) {
+			prefix = prefix[:len(prefix)-1]
+		}
 	}
 	for i := range g.Unused {
 		g.Unused[i] = g.Unused[i][len(prefix):]
