@@ -10,8 +10,9 @@ import (
 // The methods in this file are the questions of package api. Every node answers them: from its copy of the catalog or,
 // if it has none, through a node that has one.
 
-// Status returns the state of the whole fleet, as this node sees it, with its problems and their remedies. If this node has not
-// joined a fleet yet, Status.Joining says why.
+// Status returns the state of the whole fleet, with its problems and their remedies. If this node has not joined a
+// fleet yet, Status.Joining says why. If it has no copy of the catalog and reaches none, the status has only problems,
+// and neither nodes nor counts.
 func (n *Node) Status(ctx context.Context) (view.Status, error) {
 	return api.Ask(ctx, n.questions, api.Status, api.About{})
 }

@@ -171,7 +171,11 @@ func (n *Node) openFeed() error {
 	if err := n.feed.Open(n.bootstrap.Restored != ""); err != nil || !n.feed.Unchecked() {
 		return err
 	}
-	return n.store.Put(reconcile.ReconciledKey, nil) // like the head, it may be ahead of the restored catalog
+	removed, err := reconcile.ResetRemovals(n.store) // like the head, they may be ahead of the restored catalog
+	if err != nil || !removed {
+		return err
+	}
+	return n.bootstrap.Guard.DoubtUnrecorded() // that catalog may still list the removed members
 }
 
 func (n *Node) memberChanged(i engine.Info) {

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -189,7 +190,9 @@ func ask[T any](ctx context.Context, in *Inspector, q api.Of[T], about api.About
 			r.Entering = in.ID
 		}
 	}
-	return rpc.Decoded[T](in.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpQuestion, r), true, timeout))
+	v, err := rpc.Decoded[T](in.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpQuestion, r), true, timeout))
+	setUTC(reflect.ValueOf(&v))
+	return v, err
 }
 
 type enteringKey struct{}

@@ -47,8 +47,8 @@ func votersAtRisk(members []view.Member) bool {
 	return isBareMajority(working, voters)
 }
 
-// riskCounter counts the groups at risk. It reads all groups only when the set of missing nodes has changed and is not
-// empty, or when the catalog no longer lists the changes since the last count. The zero value is ready for use.
+// riskCounter counts the groups at risk. It reads the groups of the missing nodes again only when those nodes have
+// changed, or when the catalog no longer lists the changes since the last count. The zero value is ready for use.
 type riskCounter struct {
 	mu     sync.Mutex
 	of     *catalog.Machine
@@ -72,11 +72,10 @@ func (r *riskCounter) count(c *catalog.Machine, table leaderTable, hears func(id
 	changed, _, index, complete := c.Changes(r.index)
 	if r.of != c || !slices.Equal(r.gone, gone) || !complete {
 		r.groups, changed = make(groupSet), nil
-		candidates := c.EachGroup()
-		if len(gone) == 0 {
-			candidates = slices.Values(c.Unsettled()) // includes all groups with too few members
+		for _, g := range c.Unsettled() { // includes all groups with too few members
+			r.groups.set(g.ID, atRisk(g, runs))
 		}
-		for g := range candidates {
+		for g := range c.EachOnAny(gone) {
 			r.groups.set(g.ID, atRisk(g, runs))
 		}
 	}

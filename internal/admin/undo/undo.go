@@ -165,20 +165,22 @@ func (u *Undoer) History(ctx context.Context, name string, f view.HistoryFilter,
 // Drop deletes the history of all objects with a prefix, and returns how many it has asked. They keep history from then on. It goes on after an object
 // has failed, and returns the first error.
 func (u *Undoer) Drop(ctx context.Context, prefix string) (int, error) {
-	release, err := u.Router.Role.HoldTable(ctx)
+	v, err := u.catalog(ctx)
 	if err != nil {
 		return 0, err
 	}
-	defer release()
-	c, err := u.table(ctx)
-	if err != nil {
-		return 0, err
-	}
-	for _, h := range c.Histories() {
+	for _, h := range v.Histories() {
 		if prefix != "" {
 			break
 		}
 		if _, err := u.Router.Propose(ctx, &catalog.SetHistory{Type: h.Type, By: catalog.ByErase}); err != nil {
+			return 0, err
+		}
+	}
+	c := u.Router.Catalog.Load()
+	if c == nil {
+		c, err = u.Router.BorrowTable(ctx) // this node's disk may be too full for a copy
+		if err != nil {
 			return 0, err
 		}
 	}

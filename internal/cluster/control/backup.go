@@ -48,16 +48,17 @@ type backupRun struct {
 	base    []backup.Entry
 	head    backup.Head
 	out     *backup.Writer
+	table   *backupTable
 }
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
 func (ctl *Backups) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (_ view.Backup, err error) {
-	release, err := ctl.Router.Role.HoldTable(ctx)
+	table, release, err := ctl.tableForBackup(ctx)
 	if err != nil {
 		return view.Backup{}, err
 	}
 	defer release()
-	b := &backupRun{id: id, options: o, to: w}
+	b := &backupRun{id: id, options: o, to: w, table: table}
 	if o.Since != nil {
 		if b.on, b.base, err = backup.ReadBase(o.Since); err != nil {
 			return view.Backup{}, fmt.Errorf("read the backup that this one is based on: %w", err)
@@ -117,7 +118,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 	open := ctl.finishCommits(ctx, o.Selection)
 	cut, endCut := ctl.cuts.beginCut(ctx)
 	defer endCut()
-	c, err := ctl.completeCatalog(ctx)
+	c, err := b.table.complete(ctx)
 	if err != nil {
 		return v, err
 	}
@@ -163,7 +164,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 	if err := refuseWhileRestored(c); err != nil { // one may have begun meanwhile
 		return v, err
 	}
-	groups, source := append(kept, living...), &states{States: ctl.states, ends: ctl.logEnds(ctx)}
+	groups, source := append(kept, living...), &states{States: ctl.states, table: b.table, ends: ctl.logEnds(ctx)}
 	head.Processes = source.ends.processes()
 	// A folder can go back in time only between two processes, and then an index can stand for another state. So an index shows that a
 	// group is unchanged only if most of its members have run since the base. The states of the others are compared.

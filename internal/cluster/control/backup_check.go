@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 // A request can cross a cut only if it is sent after the backup began to read, by a process that does not know the cut's number. That process
@@ -121,11 +122,11 @@ func (ctl *Cuts) surveyCut(ctx context.Context, number uint64, nodes []ident.Nod
 	return reports
 }
 
-// hostingNodes returns the nodes that have members.
+// hostingNodes returns the nodes that have members. A subscriber returns all that may have some.
 func (ctl *Cuts) hostingNodes() (nodes []ident.NodeID) {
-	if c := ctl.Catalog.Load(); c != nil {
+	if c := ctl.Catalog.View(); c != nil {
 		for _, node := range c.Nodes() {
-			if c.NumHosted(node.ID) > 0 {
+			if c.NumHosted(node.ID) > 0 || c.Partial() && node.State != placement.Inactive {
 				nodes = append(nodes, node.ID)
 			}
 		}

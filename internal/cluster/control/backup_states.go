@@ -21,6 +21,7 @@ import (
 // states reads the states of groups for a backup.
 type states struct {
 	*States
+	table      *backupTable
 	ends       logEnds
 	waited     atomic.Int64 // ns that were spent on groups without a leader
 	withoutCut sync.Map     // see lostCut; by GroupID
@@ -34,10 +35,10 @@ const (
 
 // read implements backup.Source. If a group was replaced since the backup began, it reads the one that has its state now.
 func (s *states) read(ctx context.Context, g *backup.Group, use func(state io.Reader) error) error {
-	var tried ident.GroupID
+	var tried *catalog.Group
 	var failed error
 	for {
-		c := s.Catalog.Load()
+		c := s.table.latest()
 		if c == nil {
 			return cmp.Or(failed, rpc.ErrNobodyToAsk)
 		}
@@ -47,7 +48,8 @@ func (s *states) read(ctx context.Context, g *backup.Group, use func(state io.Re
 			return errors.New("the catalog was recovered during the backup, and does not know the group yet")
 		case record == nil:
 			return backup.ErrGone
-		case record.ID == tried:
+		case tried != nil && record.ID == tried.ID && record.ConfiguredIndex == tried.ConfiguredIndex &&
+			record.Phase == tried.Phase:
 			return failed
 		case record.ID != g.ID && !g.Kept:
 			*g = describe(record)
@@ -56,8 +58,8 @@ func (s *states) read(ctx context.Context, g *backup.Group, use func(state io.Re
 		if failed = s.readGroup(ctx, record, g, use); failed == nil || ctx.Err() != nil {
 			return failed
 		}
-		tried = record.ID
-		s.Router.CatchUpBriefly(ctx)
+		tried = record
+		s.table.refresh(ctx, c)
 	}
 }
 

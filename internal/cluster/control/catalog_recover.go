@@ -90,14 +90,14 @@ func (ctl *CatalogRecovery) PlanCatalogRecovery(ctx context.Context) (view.Catal
 	if c == nil {
 		return v, ctx.Err()
 	}
-	for _, g := range c.Groups("", 0) {
+	for g := range c.EachGroup() {
 		there := 0
 		for _, m := range g.Configured() {
 			if answers[m.Node] {
 				there++
 			}
 		}
-		if 2*there > len(g.Configured()) {
+		if 2*there > len(g.Configured()) || g.Phase == catalog.Archived || g.Phase == catalog.Loading {
 			continue
 		}
 		if v.WithoutMajorityCount++; len(v.WithoutMajority) < maxGroupsNamed {

@@ -82,6 +82,7 @@ func New(d *Deps, c Config) *Control {
 // Request is one task. Exactly one field is set.
 type Request struct {
 	Add      *AddRequest      `msgpack:"a,omitempty"`
+	Place    *AddRequest      `msgpack:"q,omitempty"`
 	Begin    *BeginRequest    `msgpack:"b,omitempty"`
 	Update   *UpdateRequest   `msgpack:"u,omitempty"`
 	Remove   *RemoveRequest   `msgpack:"r,omitempty"`
@@ -101,7 +102,7 @@ type Request struct {
 
 	PlanRecovery bool `msgpack:"y,omitempty"`
 
-	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
+	// Within is how long the caller waits for a task that may take long, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
 }
 
@@ -114,20 +115,38 @@ func (r *Request) movesState() bool {
 // already and is not safe to repeat.
 func (ctl *Deps) Do(ctx context.Context, r Request) error {
 	repeatable := r.Add == nil && r.Remove == nil && r.Recover == nil && r.Skip == nil && r.Release == nil
+	if r.Remove != nil && ctl.Catalog.Subscribes() {
+		if err := ctl.pinRemoval(ctx, r.Remove); err != nil {
+			return err
+		}
+		repeatable = r.Remove.Group != 0
+	}
+	_, err := ctl.forward(ctx, r, repeatable)
+	return err
+}
+
+// mayTakeLong reports whether a holder should work on a task for as long as the caller waits. Such a request cannot go
+// through a relay.
+func (ctl *Deps) mayTakeLong(r *Request) bool {
+	waitsForGroups := r.Remove != nil || r.Release != nil || r.Effects != nil
+	return r.movesState() || waitsForGroups && ctl.Catalog.Subscribes() && len(ctl.Health.Links().Relayed()) == 0
+}
+
+// forward has a node with the catalog serve a request.
+func (ctl *Deps) forward(ctx context.Context, r Request, repeatable bool) ([]byte, error) {
 	op, timeout := rpc.OpForward, rpc.ServeTimeout
-	if r.movesState() {
+	if ctl.mayTakeLong(&r) {
 		op, timeout = rpc.OpForwardMove, rpc.MoveTimeout
 		if at, ok := ctx.Deadline(); ok {
 			r.Within = at.Sub(ctl.Exec.Now())
 		}
 		if r.Within > time.Hour { // that time is for the state, and not to wait for a catalog without a quorum
 			if err := ctl.reachCatalog(ctx); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	_, err := ctl.Router.AtCatalog(ctx, rpc.EncodeRequest(op, r), repeatable, timeout)
-	return err
+	return ctl.Router.AtCatalog(ctx, rpc.EncodeRequest(op, r), repeatable, timeout)
 }
 
 // reachCatalog returns an error if the catalog does not answer soon.
@@ -153,11 +172,6 @@ func (ctl *Control) do(ctx context.Context, r Request) error {
 	c := ctl.Catalog.Load()
 	if c == nil {
 		return fmt.Errorf("node %s: %w", ctl.Name, group.ErrNoMember)
-	}
-	if r.Within > 0 {
-		limited, cancel := ctl.Exec.WithTimeout(ctx, r.Within)
-		defer cancel()
-		ctx = limited
 	}
 	switch {
 	case r.Add != nil && r.Add.Restore:
@@ -191,12 +205,19 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		if err := rpc.DecodeBody(request[1:], &r); err != nil {
 			return nil, err
 		}
+		if r.Within > 0 {
+			limited, cancel := ctl.Exec.WithTimeout(ctx, r.Within)
+			defer cancel()
+			ctx = limited
+		}
 		switch {
 		case r.Add != nil && !r.Add.Restore:
 			if ctl.Catalog.Load() == nil {
 				return nil, fmt.Errorf("node %s: %w", ctl.Name, group.ErrNoMember)
 			}
 			return rpc.Encoded(ctl.Groups.addGroup(ctx, r.Add))
+		case r.Place != nil:
+			return rpc.Encoded(ctl.Groups.placeGroup(ctx, r.Place))
 		case r.Begin != nil:
 			return rpc.Encoded(ctl.Groups.beginGroups(ctx, r.Begin))
 		case r.Reuse != nil:

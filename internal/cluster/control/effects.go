@@ -35,7 +35,7 @@ const effectsRetry = 100 * time.Millisecond
 
 // ChangeEffects retries or cancels effects, and returns how many. It can be repeated after an error.
 func (ctl *Effects) ChangeEffects(ctx context.Context, c effects.Change) (changed int, err error) {
-	return rpc.Decoded[int](ctl.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpForward, Request{Effects: &c}), true, rpc.ServeTimeout))
+	return rpc.Decoded[int](ctl.forward(ctx, Request{Effects: &c}, true))
 }
 
 // changeEffects is ChangeEffects on a node that has the catalog.

@@ -60,10 +60,10 @@ type AddRequest struct {
 	Keys     KeyRule `msgpack:"-"`
 }
 
-// addGroup chooses the members of a new group and commits its record. It first brings this node's copy of the catalog up to
+// placeGroup chooses the members of a new group. It first brings this node's copy of the catalog up to
 // date. A copy that lacks a node which has just joined would start the group with too few members, and the loss of one node
 // could then be too much for it.
-func (ctl *Groups) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group, error) {
+func (ctl *Groups) placeGroup(ctx context.Context, r *AddRequest) (*placedGroup, error) {
 	look := ctl.completeCatalog
 	if r.Replaces != 0 {
 		look = ctl.Router.CurrentCatalog // it has the group, and other nodes need not say what they host
@@ -101,14 +101,51 @@ func (ctl *Groups) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group,
 		Name: r.Name, Type: r.Type, Replicas: r.Replicas, Labels: r.Labels, Config: r.Config, Members: members, Preferred: preferred, MaxOfType: r.MaxOfType,
 		Load: r.Load, Replaces: r.Replaces, ReplacesEpoch: r.ReplacesEpoch, Recovered: r.Recovered, Home: home,
 	}
-	result, err := ctl.Router.ProposeTo(ctx, c.ID(), add)
+	return &placedGroup{c.ID(), *add}, nil
+}
+
+// A placedGroup is the command that adds a group to one catalog.
+type placedGroup struct {
+	Catalog ident.GroupID
+	Command catalog.AddGroup
+}
+
+// addRecord adds the record of a group, from any node. A subscriber has a holder place the group, but proposes the
+// command in its own session. So it learns the outcome even if that holder fails.
+func (ctl *Groups) addRecord(ctx context.Context, r *AddRequest) (g *catalog.Group, err error) {
+	if !ctl.Catalog.Subscribes() {
+		added, err := rpc.Decoded[catalog.Group](ctl.forward(ctx, Request{Add: r}, false))
+		return &added, err
+	}
+	_, err = ctl.Router.Retry(ctx, func(ctx context.Context) ([]byte, error) {
+		placed, err := rpc.Decoded[placedGroup](ctl.forward(ctx, Request{Place: r}, true))
+		if err == nil {
+			g, err = ctl.commitGroup(ctx, &placed)
+		}
+		return nil, err
+	})
+	return g, err
+}
+
+// addGroup places a new group and commits its record, on a holder.
+func (ctl *Groups) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group, error) {
+	placed, err := ctl.placeGroup(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return ctl.commitGroup(ctx, placed)
+}
+
+func (ctl *Groups) commitGroup(ctx context.Context, placed *placedGroup) (*catalog.Group, error) {
+	r := &placed.Command
+	result, err := ctl.Router.ProposeTo(ctx, placed.Catalog, r)
 	if err != nil && r.Recovered == "" {
 		err = ctl.orAwaitRestore(ctx, err, r.Name, r.Type)
 	}
 	if err != nil {
 		return nil, err
 	}
-	g, err := add.Result(result)
+	g, err := r.Result(result)
 	if err != nil {
 		return nil, err
 	}

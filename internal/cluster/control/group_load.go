@@ -90,8 +90,7 @@ func (ctl *Groups) addWithState(ctx context.Context, r AddRequest, state io.Read
 func (ctl *Groups) addUnnamed(ctx context.Context, r *AddRequest) (*catalog.Group, error) {
 	ctx, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)
 	defer cancel()
-	g, err := rpc.Decoded[catalog.Group](ctl.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpForward, Request{Add: r}), false, rpc.ServeTimeout))
-	return &g, err
+	return ctl.addRecord(ctx, r)
 }
 
 // load gives a group its first state through the member on a node, and returns when a majority of the members has it.

@@ -66,7 +66,10 @@ func (ctl *Groups) addWith(ctx context.Context, r *NewGroup) error {
 	ctx, cancel := ctl.Router.WithTimeout(ctx)
 	defer cancel()
 	r.MadeHere = true
-	add := func() error { return ctl.Do(ctx, Request{Add: &r.AddRequest}) }
+	add := func() error {
+		_, err := ctl.addRecord(ctx, &r.AddRequest)
+		return err
+	}
 	return ctl.addOrReuse(ctx, ReuseRequest{AddRequest: r.AddRequest, Blank: true}, add, newState(ctl.types[r.Type]))
 }
 

@@ -28,15 +28,62 @@ type RemoveRequest struct {
 	Name  string
 	Keep  bool // the group becomes an archive
 	Force bool `msgpack:",omitempty"` // also if other groups lose messages or decisions
+
+	// Group and PhaseEpoch are those of the record when the caller began. If they are set, the request can be repeated.
+	Group      ident.GroupID `msgpack:",omitempty"`
+	PhaseEpoch uint64        `msgpack:",omitempty"`
+}
+
+// pinRemoval ties a request to the group that has the name now, if that has replicas.
+func (ctl *Deps) pinRemoval(ctx context.Context, r *RemoveRequest) error {
+	records, err := ctl.Router.Records(ctx, catalog.Wanted{Names: []string{r.Name}})
+	if err != nil {
+		return err
+	}
+	if g, exists := records.Group(r.Name); exists {
+		r.Group, r.PhaseEpoch = g.ID, g.PhaseEpoch
+	}
+	return nil
+}
+
+// alreadyGone answers a pinned request whose group has lost its name, usually through an earlier attempt.
+func (ctl *Removals) alreadyGone(ctx context.Context, r *RemoveRequest) error {
+	c, err := ctl.Router.CurrentCatalog(ctx)
+	if err != nil {
+		return err
+	}
+	_, archived := c.GroupByID(r.Group)
+	next, taken := c.Group(r.Name)
+	_, ended := c.Ended(r.Group)
+	switch {
+	case archived && r.Keep:
+		return nil
+	case taken && next.Loaded || c.MayExist(r.Group):
+		return fmt.Errorf("group %q was recovered or restored meanwhile: look again: %w", r.Name, catalog.ErrPhaseMoved)
+	case ended && !r.Keep:
+		return ctl.effects.removeEnded(ctx, r.Name, fmt.Errorf("group %q: %w", r.Name, group.ErrNoGroup))
+	case archived || r.Keep:
+		return fmt.Errorf("group %q: %w", r.Name, group.ErrNoGroup)
+	}
+	return nil
 }
 
 func (ctl *Removals) removeGroup(ctx context.Context, r *RemoveRequest) error {
 	g, err := ctl.Router.GroupNow(ctx, r.Name)
+	if r.Group != 0 && (errors.Is(err, group.ErrNoGroup) || err == nil && g.ID != r.Group) {
+		return ctl.alreadyGone(ctx, r)
+	}
 	if errors.Is(err, group.ErrNoGroup) && !r.Keep {
 		return ctl.effects.removeEnded(ctx, r.Name, err)
 	}
 	if err != nil {
 		return err
+	}
+	if r.Group != 0 && g.Phase == catalog.Serving && g.PhaseEpoch != r.PhaseEpoch { // the caller may have got a refusal
+		return fmt.Errorf("a change of group %q was canceled meanwhile: look again: %w", r.Name, catalog.ErrPhaseMoved)
+	}
+	if r.Group != 0 && r.Keep && g.Phase == catalog.Archiving {
+		return ctl.finishRemoval(ctx, g, r.Force, ctl.inBackground)
 	}
 	if g.Lingers() && r.Keep {
 		return fmt.Errorf("group %q has ended: %w", r.Name, group.ErrNoGroup)

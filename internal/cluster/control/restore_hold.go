@@ -95,7 +95,7 @@ func (ctl *Restores) ResumeEffects(ctx context.Context) error {
 // EffectsPaused reports whether the effects of a group must wait, by a copy of the catalog that may be nil. loaded says that the group
 // began with a state. A copy that has the group has its restore too, since that was recorded before.
 func EffectsPaused(c catalog.View, id ident.GroupID, loaded bool) bool {
-	if c == nil || c.NextGroup() <= id && loaded {
+	if c == nil || c.NextGroup() <= id && loaded && !c.OnlyHead() { // a head is stored before a member starts
 		return loaded
 	}
 	restores := c.Restores()
@@ -113,6 +113,12 @@ func EffectsPaused(c catalog.View, id ident.GroupID, loaded bool) bool {
 func (ctl *Groups) orAwaitRestore(ctx context.Context, refusal error, name, typeName string) error {
 	if !errors.Is(refusal, catalog.ErrRefused) {
 		return refusal
+	}
+	if ctl.Catalog.Subscribes() { // placing the group again makes a holder check both
+		again := Request{Place: &AddRequest{Name: name, Type: typeName, Replicas: 1}}
+		_, err := ctl.Router.AskHolder(ctx, ctl.Router.CatalogLeader(), rpc.EncodeRequest(rpc.OpForward, again),
+			rpc.AskTimeout)
+		return cmp.Or(err, refusal)
 	}
 	c, err := ctl.Router.CurrentCatalog(ctx)
 	if err != nil {

@@ -39,6 +39,15 @@ func (p *Planner) startMoves(d *decision) {
 		p.looked, p.lookedAt = true, d.Now
 	}
 	plan := p.tracker.best(d)
+	if plan == nil {
+		p.plannedAt = time.Time{}
+		d.wakeAt(d.Now)
+		if p.last != nil {
+			r.continueFrom(p.last)
+		}
+		r.Left = max(1, d.room.members+r.waiting) // a node with members is lost
+		return
+	}
 	r.Problems = plan.Problems
 	p.tracker.next = len(plan.Targets)
 	left, begun := 0, 0  // groups that should move members but do not move yet, and those of them that begin now

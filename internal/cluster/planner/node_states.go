@@ -39,7 +39,7 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 		return placement.Inactive, "drained"
 	case node.State == placement.Suspect, (node.State == placement.Draining || node.State == placement.Joining) && !heard.Alive:
 		// A node that is lost while it drains or joins may have members too.
-		if d.givenUp(node, heard.Since) {
+		if d.givenUp(node) {
 			reason = fmt.Sprintf("not heard for %s, and other nodes agree", d.limits.PurgeAfter)
 			if node.Departure() == catalog.Leaving {
 				reason = lostWhileLeaving
@@ -76,13 +76,9 @@ const confirmPause = time.Second
 // givenUp reports whether a node that is not heard counts as dead. It must be missing for long enough,
 // there must be no safety hold, and other nodes must miss it too, because a single observer may itself
 // be cut off.
-func (d *decision) givenUp(node *catalog.Node, since time.Time) bool {
-	if at := since.Add(d.limits.PurgeAfter); at.After(d.Now) {
+func (d *decision) givenUp(node *catalog.Node) bool {
+	if at := d.purgeTime(node); at.After(d.Now) {
 		d.wakeAt(at)
-		return false
-	}
-	if at := time.Unix(0, node.Since).Add(d.limits.PurgeAfter); at.After(d.log) {
-		d.wakeAtLog(at)
 		return false
 	}
 	if d.safetyHold != "" {
@@ -94,4 +90,13 @@ func (d *decision) givenUp(node *catalog.Node, since time.Time) bool {
 		return false
 	}
 	return true
+}
+
+// purgeTime returns when a node will have been missing for long enough, both for gossip and for the catalog.
+func (d *decision) purgeTime(node *catalog.Node) time.Time {
+	since := d.local(time.Unix(0, node.Since))
+	if heard := d.Hearing[node.ID].Since; heard.After(since) {
+		since = heard
+	}
+	return since.Add(d.limits.PurgeAfter)
 }

@@ -36,6 +36,8 @@ type View struct {
 	// Took is how long the last Decide took. The planner uses it to limit the time that it spends
 	// on plans.
 	Took time.Duration
+	// Clock reads the clock of Now again during a long plan. If it is nil, no time passes.
+	Clock func() time.Time
 }
 
 // Hearing is what gossip says about a node.
@@ -185,7 +187,8 @@ type decision struct {
 	departures  departures
 	unavailable map[ident.NodeID]bool // see findUnavailable
 
-	growsUntil time.Time // see keepsLeader
+	growsUntil  time.Time // see keepsLeader
+	interrupted bool      // see untilLoss
 }
 
 // hears reports whether gossip hears a node.

@@ -52,3 +52,39 @@ func TestRepairsAloneReplaceOnlyTheDeadMembers(t *testing.T) {
 		t.Errorf("the new members are not spread over the other nodes of their zones: %v", received)
 	}
 }
+
+func TestALongPlanGivesWayToTheLossOfANode(t *testing.T) {
+	c, began := catalog.New(), time.Unix(1000, 0)
+	apply := func(command catalog.Command) {
+		b, _ := catalog.Encode(command) // Apply then fails too
+		if _, err := c.Apply(1, began.UnixNano(), b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hearing := make(map[ident.NodeID]Hearing)
+	for id := range ident.NodeID(4) {
+		apply(&catalog.RegisterNode{ID: id + 1, Name: id.String(), Weight: 1})
+		apply(&catalog.SetNodeState{ID: id + 1, To: placement.Active})
+		hearing[id+1] = Hearing{Alive: id != 0, Since: began}
+	}
+	apply(&catalog.SetNodeState{ID: 1, To: placement.Suspect})
+	for i := range ident.NodeID(planned + 1000) {
+		members := []ident.NodeID{1 + i%4, 1 + (i+1)%4, 1 + (i+2)%4}
+		apply(&catalog.AddGroup{Name: i.String(), Type: "t", Replicas: 3, Members: members, Preferred: members[0]})
+	}
+	v := View{Now: began, Real: began, Catalog: c, Limits: Defaults(), Hearing: hearing}
+	due := began.Add(v.Limits.PurgeAfter)
+	var p Planner
+	for _, now := range []time.Time{due.Add(-time.Second), due.Add(lossDecidedWithin), due} {
+		p, v.Clock = Planner{}, func() time.Time { return now }
+		p.Decide(v)
+		if interrupted := p.tracker.plan == nil; interrupted != now.Equal(due) {
+			t.Fatalf("%v after the node was due, the plan is interrupted: %v", now.Sub(due), interrupted)
+		}
+	}
+	apply(&catalog.SetNodeState{ID: 1, To: placement.Dead})
+	v.Now, v.Took = due, time.Minute
+	if d := p.Decide(v); len(d.Targets) == 0 || d.Targets[0].Cause.Kind != placement.Repair {
+		t.Errorf("the next decision repairs nothing: %+v", d.Report)
+	}
+}

@@ -129,14 +129,18 @@ func (t *tracker) discardPlan() {
 // planned is how many groups a plan changes at most, apart from as many for balance. It bounds the memory of a plan.
 const planned = 1 << 15
 
-// best returns the current plan, or a new one if there is none.
+// best returns the current plan, or a new one if there is none. It returns nil if planning was interrupted.
 func (t *tracker) best(d *decision) *placement.Part {
 	if t.plan == nil && t.catalog.NumGroups() >= repairsAloneFrom {
 		t.plan, t.cooldownUntil = d.planRepairs(t.input), 0
 	}
 	if t.plan == nil {
 		t.cooldownUntil = 0
-		plan := placement.PlanPart(t.input.Nodes, placementGroups(t.catalog, d.log.UnixNano(), &t.cooldownUntil), t.input.Policy, planned, d.waits)
+		groups := d.untilLoss(placementGroups(t.catalog, d.log.UnixNano(), &t.cooldownUntil))
+		plan := placement.PlanPart(t.input.Nodes, groups, t.input.Policy, planned, d.waits)
+		if d.interrupted {
+			return nil
+		}
 		plan.Targets = d.hurriedFirst(plan.Targets)
 		t.plan = &plan
 	}

@@ -15,6 +15,8 @@ import (
 const (
 	compareAllEvery = time.Minute
 	comparedAtOnce  = 100_000
+	// passedPerMember is how many rows of a holder's table count like one member.
+	passedPerMember = 4
 )
 
 // hosted lists what this node hosts. An engine.Directory implements it.
@@ -105,7 +107,8 @@ func (d *differences) compareAll(c catalog.View, now time.Time) toDo {
 		}
 		do.compare(d.node, info.Group, g, exists, info, true)
 	}
-	d.copy, d.index, d.allAt = c, index, now.Add(compareAllEvery*time.Duration(1+len(members)/comparedAtOnce))
+	pause := compareAllEvery * time.Duration(1+max(len(members), c.NumGroups()/passedPerMember)/comparedAtOnce)
+	d.copy, d.index, d.allAt = c, index, now.Add(pause)
 	return do
 }
 

@@ -23,6 +23,7 @@ const (
 	// one, as after a restart that replays the log: by that copy it could start a removed member again, which has forgotten its
 	// votes.
 	ReconciledKey = "reconciled"
+	removalsBytes = 32
 	// parallelStarts is how many members are started or removed at once. They wait for the disk and share its syncs.
 	parallelStarts = 64
 	// hostRetry is how soon a failed start or removal is tried again.
@@ -127,13 +128,21 @@ func (r *Reconciler) reconciled() (done removals, err error) {
 		return done, nil
 	case err != nil:
 		return done, err
-	case len(b) != 32:
+	case len(b) != removalsBytes:
 		return done, fmt.Errorf("%d bytes instead of 32: %w", len(b), store.ErrCorrupt)
 	}
 	for i, p := range []*catalog.Position{&done.last, &done.former} {
 		p.Catalog, p.Index = ident.GroupID(binary.LittleEndian.Uint64(b[16*i:])), binary.LittleEndian.Uint64(b[16*i+8:])
 	}
 	return done, nil
+}
+
+// ResetRemovals forgets when members were removed here, and reports whether any were. It can be repeated.
+func ResetRemovals(s store.Store) (bool, error) {
+	if _, err := s.Get(ReconciledKey); errors.Is(err, store.ErrNotFound) {
+		return false, nil
+	}
+	return true, s.Put(ReconciledKey, make([]byte, removalsBytes))
 }
 
 // saveReconciled writes ReconciledKey.

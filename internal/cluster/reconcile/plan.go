@@ -84,7 +84,7 @@ func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 		p.damaged, p.damagedAt = p.damagedMembers(ctx), now
 	}
 	v.Damaged = p.damaged
-	v.Now, v.Real = p.Exec.Now(), p.Clock.Now()
+	v.Now, v.Real, v.Clock = p.Exec.Now(), p.Clock.Now(), p.Exec.Now
 	d := p.planner.Decide(v)
 	p.took = p.Exec.Now().Sub(v.Now)
 	if len(d.Targets) > 0 {

@@ -49,6 +49,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return rpc.Handle(body, rpc.With(ctx, s.Bootstrap.Feed.Serve))
 	case rpc.OpRecords:
 		return s.Router.ServeRecords(ctx, body)
+	case rpc.OpTable:
+		return rpc.Handle(body, rpc.With(ctx, s.Router.ServeTable))
 	case rpc.OpFind:
 		return rpc.Handle(body, rpc.Infallible(s.Router.ServeFind))
 	case rpc.OpNeeded:

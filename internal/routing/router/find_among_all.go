@@ -22,6 +22,8 @@ const (
 	// A node asks for at most maxLookups names at a time, and waits searchPause before it asks again.
 	searchPause   = 100 * time.Millisecond
 	searchTimeout = time.Second
+	// doubtAfter is how long a node relies on copies that have no leader. An election takes less time.
+	doubtAfter = 3 * time.Second
 )
 
 type searches struct {
@@ -29,6 +31,9 @@ type searches struct {
 
 	mu      sync.Mutex
 	waiting map[string]*LocateReply // for the next round, which fills them in
+	// The copy has had no leader at this index since a monotonic time, which may be 0.
+	stalledAt    uint64
+	stalledSince int64
 
 	indexing sync.Mutex
 	byName   map[string][]ident.GroupID // the replicas here, while the view has only the head
@@ -69,6 +74,40 @@ func (r *Router) findAmongAll(ctx context.Context, name string, unavailable erro
 	return *reply, nil
 }
 
+// findNewer asks all nodes while this holder cannot catch up, since its copy may lack a group or its latest move. It
+// never accepts a group that the copy knows to be gone.
+func (r *Router) findNewer(ctx context.Context, name string) (LocateReply, bool) {
+	c := r.Catalog.Current()
+	if c == nil || !r.lacksCatalogLeader() || !c.HasSubscribers() {
+		return LocateReply{}, false
+	}
+	stalled := r.searches.stalledFor(c.Index(), r.Exec.Monotonic())
+	if _, known := c.Group(name); known && stalled < doubtAfter {
+		return LocateReply{}, false
+	}
+	reply, err := r.findAmongAll(ctx, name, errNoHolder)
+	reply.Archived = hasArchive(c, name)
+	if g, known := c.Group(name); known && g.ID == reply.Group {
+		reply.Recovered, reply.Lingers = g.Recovered != "", g.Lingers()
+		return reply, true
+	}
+	return reply, err == nil && reply.Group >= c.NextGroup()
+}
+
+func (r *Router) lacksCatalogLeader() bool {
+	leader := r.CatalogLeader()
+	return leader == 0 || r.isSilent(leader)
+}
+
+func (s *searches) stalledFor(index uint64, now int64) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stalledSince == 0 || s.stalledAt != index {
+		s.stalledAt, s.stalledSince = index, now
+	}
+	return time.Duration(now - s.stalledSince)
+}
+
 func (r *Router) askAllNodes(ctx context.Context) error {
 	r.Exec.Sleep(ctx, searchPause)
 	r.searches.mu.Lock()
@@ -79,6 +118,7 @@ func (r *Router) askAllNodes(ctx context.Context) error {
 		return nil
 	}
 	nodes := slices.DeleteFunc(append(r.Peers.Active(), r.ID), r.wasAway)
+	nodes = slices.DeleteFunc(nodes, r.isSilent) // each round would wait for them
 	request := rpc.EncodeRequest(rpc.OpFind, slices.Sorted(maps.Keys(replies)))
 	rpc.AskAll(ctx, r.Client, nodes, request, searchTimeout, func(from ident.NodeID, found Found, _ error) {
 		for _, g := range found.Groups {

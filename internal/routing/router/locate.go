@@ -75,7 +75,15 @@ func (r *Router) LocateEnded(ctx context.Context, name string, id group.CommandI
 func (r *Router) locateAway(ctx context.Context, request LocateRequest) (LocateReply, error) {
 	last, subscribers, answered := rpc.ErrNobodyToAsk, r.Catalog.Subscribes(), false
 	request.Archives = true
+	began, maySearch := r.Exec.Monotonic(), !request.Now && request.Session == 0 && r.Catalog.Subscribes()
 	for _, id := range r.Holders() {
+		// Waiting for one silent holder after another would use up the time of the call.
+		if maySearch && !answered && r.Exec.Monotonic()-began > int64(doubtAfter) && r.lacksCatalogLeader() {
+			if reply, err := r.findAmongAll(ctx, request.Name, errNoHolder); err == nil {
+				return reply, nil
+			}
+			maySearch = false
+		}
 		reply, err := rpc.Decoded[LocateReply](r.AskHolder(ctx, id, rpc.EncodeRequest(rpc.OpLocate, request), rpc.AskTimeout))
 		if err == nil && reply.Type == "" && reply.Archived {
 			return LocateReply{}, archivedError{request.Name}
@@ -132,6 +140,9 @@ func (r *Router) LocateCatalog() (LocateReply, error) {
 func (r *Router) LocateHere(ctx context.Context, name string) (LocateReply, error) {
 	if name == catalog.GroupName {
 		return r.LocateCatalog()
+	}
+	if reply, found := r.findNewer(ctx, name); found {
+		return reply, nil
 	}
 	g, err := r.groupNamed(ctx, name)
 	if err != nil {

@@ -87,6 +87,7 @@ type Router struct {
 	catchUps      catchUps
 	probes        probes
 	searches      searches
+	loans         loans
 	lastHolder    atomic.Uint64 // the node that has last answered for the catalog
 	tickets       atomic.Uint64 // the last number of a forwarded query
 

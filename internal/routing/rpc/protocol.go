@@ -42,7 +42,7 @@ const (
 	OpStatus                              // group(8): what the member on that node knows
 	OpTransfer                            // control.TransferRequest
 	OpForward                             // control.Request: an operation that needs a node with the catalog
-	OpForwardMove                         // control.Request: one that moves the state of a group
+	OpForwardMove                         // control.Request: one that may take long, as when the state of a group moves
 	OpObserve                             // nodes: which of them does gossip hear there
 	OpEnter                               // the engine.Spec of the catalog, which a new member of it needs to know
 	OpReadState                           // control.readRequest: send the state of the member there to the sender
@@ -102,6 +102,7 @@ const (
 	OpFind                                // names: those that have a replica at the receiver
 	OpObjects                             // indexes.ObjectsRequest
 	OpNeeded                              // a NodeID: the redundancy that the fleet awaits from it
+	OpTable                               // router.TableRequest: a part of a snapshot of the catalog
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -147,7 +147,8 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	// If the same catalog has given the name to both groups, the earlier one had lost it.
 	other, taken := m.groupNamed(a.Name)
-	if taken && other.ID < a.Group && (!a.Loaded && other.ID.SameCatalog(a.Group) || m.lostTable()) {
+	collecting := m.lostTable() && m.awaitsNodes() // afterward, a node that returns must not displace a serving group
+	if taken && other.ID < a.Group && (!a.Loaded && other.ID.SameCatalog(a.Group) || collecting) {
 		next := other.copy()
 		next.Name = m.freeName(other.Name, other.ID)
 		m.putGroup(next)

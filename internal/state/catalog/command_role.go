@@ -81,6 +81,13 @@ func (m *Machine) Holders() (nodes []ident.NodeID) {
 	return nodes
 }
 
+// HasSubscribers reports whether some node has no copy of the table.
+func (m *Machine) HasSubscribers() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.hasSubscribers()
+}
+
 func (m *Machine) hasSubscribers() bool {
 	for _, n := range m.nodes {
 		if n.Subscribes {

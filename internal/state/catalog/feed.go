@@ -100,6 +100,10 @@ func (m *Machine) Feed(from *Cursor) ([]byte, error) {
 func (m *Machine) changesSince(from *Cursor) (*update, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	return m.changesLocked(from)
+}
+
+func (m *Machine) changesLocked(from *Cursor) (*update, error) {
 	u, err := m.beginUpdate(from)
 	if err != nil {
 		return nil, err
@@ -156,7 +160,7 @@ func (m *Machine) page(from *Cursor, limit int) (*update, error) {
 			return true
 		})
 	}
-	for g := range named.on(from.Node, from.After) {
+	for g := range named.on(from.After, from.Node) {
 		u.groups = append(u.groups, detach(*g))
 		if len(u.groups) >= limit {
 			u.after = g.Name

@@ -129,6 +129,20 @@ func TestHazard431_AViewNeverGoesBack(t *testing.T) {
 	}
 }
 
+func TestAViewOvertakesABusyCopy(t *testing.T) {
+	f, l := newFixture(t, 3), new(Local)
+	l.publish(f.m)
+	name := ""
+	err := l.Subscribe(1, func() []Replica { return nil }, func(from Cursor) ([]byte, error) {
+		name += "g"
+		defer f.add(name, 1, 2, 3)
+		return f.m.Feed(&from)
+	})
+	if _, known := l.View().Group(name); err != nil || !l.Subscribes() || !known {
+		t.Errorf("the view has not replaced the copy, or lacks its last group: %v", err)
+	}
+}
+
 func TestHazard431_AStoredHeadDecidesNothingAboutReplicas(t *testing.T) {
 	f := newFixture(t, 3)
 	g, l := f.add("secret", 1, 2, 3), subscribed(t, f.m, 1)

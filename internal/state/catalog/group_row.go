@@ -153,11 +153,11 @@ func appendOwn(b []byte, g *Group, recovered string) []byte {
 	return b
 }
 
-// mentions reports whether the value of a row has the node with a number.
-func mentions(value []byte, node uint64) bool {
+// mentions reports whether the value of a row has a node whose number is wanted.
+func mentions(value []byte, wanted []bool) bool {
 	r := binfmt.Reader{Rest: value}
 	for nodes := (binfmt.Reader{Rest: r.Next()}); len(nodes.Rest) > 0; {
-		if nodes.Uvarint() == node {
+		if wanted[nodes.Uvarint()] {
 			return true
 		}
 	}

@@ -46,20 +46,23 @@ func (s groupList) after(name string) iter.Seq[*Group] {
 	}
 }
 
-// on is like after, but yields only the groups of which a node may have a member. It does not decode the others.
-func (s groupList) on(node ident.NodeID, after string) iter.Seq[*Group] {
+// on is like after, but yields only the groups that may have a member on one of the nodes. It decodes no others.
+func (s groupList) on(after string, nodes ...ident.NodeID) iter.Seq[*Group] {
 	return func(yield func(*Group) bool) {
-		number := slices.Index(s.nodes, node)
-		if number < 0 {
+		wanted := make([]bool, len(s.nodes))
+		for number, node := range s.nodes {
+			wanted[number] = slices.Contains(nodes, node)
+		}
+		if !slices.Contains(wanted, true) {
 			return
 		}
 		var g Group
 		for row := range s.rows.After(after) {
-			if !mentions(row.Value, uint64(number)) {
+			if !mentions(row.Value, wanted) {
 				continue
 			}
 			s.read(&g, row.Name(), row.Content)
-			if g.concerns(node) && !yield(&g) {
+			if slices.ContainsFunc(nodes, g.concerns) && !yield(&g) {
 				return
 			}
 		}

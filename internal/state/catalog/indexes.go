@@ -53,7 +53,7 @@ func (l *Local) viewIndexes() *indexView {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	v, last := &indexView{machine: m, next: ident.GroupID(m.nextGroup)}, l.indexes.Load()
-	if m.onlyHead() { // it was stored before any of the replicas here began
+	if m.OnlyHead() { // it was stored before any of the replicas here began
 		v.next = math.MaxUint64
 	}
 	if last != nil && last.machine == m && maps.Equal(last.settings, m.settings) {

@@ -168,16 +168,21 @@ func (m *Machine) HostedBy(node ident.NodeID) []*Group {
 
 // EachOn is EachGroup for the groups of which a node may have a member. It passes the others much faster.
 func (m *Machine) EachOn(node ident.NodeID) iter.Seq[*Group] {
+	return m.EachOnAny([]ident.NodeID{node})
+}
+
+// EachOnAny is EachOn for several nodes. It yields each group once.
+func (m *Machine) EachOnAny(nodes []ident.NodeID) iter.Seq[*Group] {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	named, apart := m.groups.clone(), m.apart.Clone()
 	return func(yield func(*Group) bool) {
-		for g := range named.on(node, "") {
+		for g := range named.on("", nodes...) {
 			if !yield(g) {
 				return
 			}
 		}
-		apart.Ascend(func(g *Group) bool { return !g.concerns(node) || yield(g) })
+		apart.Ascend(func(g *Group) bool { return !slices.ContainsFunc(nodes, g.concerns) || yield(g) })
 	}
 }
 

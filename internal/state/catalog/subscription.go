@@ -42,18 +42,19 @@ func (l *Local) View() View {
 // CurrentView returns the view if it has its records, and is of the catalog that this node follows. Nothing must be
 // decided from any other.
 func (l *Local) CurrentView() View {
-	if m := l.machine.Load(); m != nil && m.ID() == l.Group() && !m.onlyHead() {
+	if m := l.machine.Load(); m != nil && m.ID() == l.Group() && !m.OnlyHead() {
 		return m
 	}
 	return nil
 }
 
-func (m *Machine) onlyHead() bool { return m.part != nil && m.part.stored }
+// OnlyHead reports whether this view was read from a subscriber's disk. Its NextGroup may be too low.
+func (m *Machine) OnlyHead() bool { return m.part != nil && m.part.stored }
 
 // OnlyHead reports whether the view is still the one from the disk.
 func (l *Local) OnlyHead() bool {
 	m := l.machine.Load()
-	return m != nil && m.onlyHead()
+	return m != nil && m.OnlyHead()
 }
 
 // Standing returns the zero value unless this node subscribes. It takes no lock.
@@ -129,6 +130,7 @@ func (l *Local) Subscribe(node ident.NodeID, hosted func() []Replica, fetch func
 	if old != nil { // a copy must not go on between the check and the switch
 		old.mu.RLock()
 		defer old.mu.RUnlock()
+		m.catchUpWith(old)
 	}
 	if l.machine.Load() != old || old != nil && !m.Reaches(Position{old.id(), old.seen}) {
 		return ErrOvertaken
@@ -138,6 +140,22 @@ func (l *Local) Subscribe(node ident.NodeID, hosted func() []Replica, fetch func
 	return nil
 }
 
+// catchUpWith adds what the node's own copy has applied while the view was loaded. Otherwise a view might never
+// overtake a busy copy. The caller holds the copy's lock for reading, and checks the outcome.
+func (m *Machine) catchUpWith(own *Machine) {
+	if own.Partial() {
+		return
+	}
+	u, err := own.changesLocked(new(m.cursor()))
+	if err != nil {
+		return
+	}
+	b, _ := pack(u.fields) // writing to memory does not fail
+	if checked, err := readUpdate(b); err == nil {
+		_, _ = m.advance(checked)
+	}
+}
+
 // Advance brings the view up to date with one call of fetch. Errors: ErrTooOld if the view must be loaded again,
 // ErrOvertaken, and those of fetch.
 func (l *Local) Advance(fetch func(Cursor) ([]byte, error)) error {
@@ -145,7 +163,7 @@ func (l *Local) Advance(fetch func(Cursor) ([]byte, error)) error {
 	switch {
 	case m == nil || !m.Partial():
 		return ErrOvertaken
-	case m.onlyHead() || m.ID() != l.Group():
+	case m.OnlyHead() || m.ID() != l.Group():
 		return ErrTooOld
 	}
 	b, err := fetch(m.cursor())

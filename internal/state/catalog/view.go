@@ -29,6 +29,7 @@ type View interface {
 	Told(ident.NodeID) bool
 	NextGroup() ident.GroupID
 	Partial() bool
+	OnlyHead() bool
 
 	Nodes() []Node
 	Holders() []ident.NodeID
@@ -57,6 +58,7 @@ type View interface {
 	Ended(ident.GroupID) (*Ended, bool)
 	EachOn(ident.NodeID) iter.Seq[*Group]
 	MayExist(ident.GroupID) bool
+	NumGroups() int
 	NumHosted(ident.NodeID) int
 	Changes(since uint64) (groups []ident.GroupID, nodes []ident.NodeID, index uint64, complete bool)
 }

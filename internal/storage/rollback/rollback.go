@@ -197,6 +197,12 @@ func put(s store.Store, f Finding) error {
 // Finding returns what Open found, or what an earlier process found and did not finish.
 func (g *Guard) Finding() Finding { return g.finding }
 
+// DoubtUnrecorded raises the finding to Unrecorded. Call it before any member starts.
+func (g *Guard) DoubtUnrecorded() error {
+	g.finding = max(g.finding, Unrecorded)
+	return g.Set(g.finding)
+}
+
 // Set records how much of the finding is left.
 func (g *Guard) Set(f Finding) error { return put(g.store, f) }
 

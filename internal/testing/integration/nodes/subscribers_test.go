@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
@@ -205,5 +206,102 @@ func TestHazard431_ASubscriberWithANewerBackupIsRefused(t *testing.T) {
 		}
 		f.stop(5)
 		f.through(4).Joins("b", testbed.ClubMember{ID: 1, Email: "ann@x"}, group.ErrDuplicate)
+	})
+}
+
+func TestASubscriberReportsTimesInUTC(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		nodes, err := f.nodes[5].Nodes(f.Context())
+		if err != nil || nodes[0].Since.Location() != time.UTC {
+			f.Errorf("the nodes are %+v: %v", nodes, err)
+		}
+	})
+}
+
+func TestHazard431_AStaleCopyHidesNoGroup(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		f.through(3).Has("moved", 1, "ann@x")
+		f.stop(2)
+		f.through(3).Has("new", 1, "bob@x")
+		f.emptyHolders()
+		f.stop(0, 1)
+		f.stop(3, 4, 5)
+		f.open(2, 3, 4, 5)
+		time.Sleep(10 * time.Second)
+		for i := 2; i < 6; i++ {
+			for _, name := range []string{"moved", "new"} {
+				if _, _, err := f.nodes[i].Leader(f.Context(), name); err != nil {
+					f.Errorf("node %d does not find %q: %v", i, name, err)
+				}
+			}
+		}
+	})
+}
+
+func TestHazard431_ARestoredSubscriberRevivesNoReplica(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		r := f.through(3)
+		r.Has("a", 1, "ann@x")
+		f.emptyHolders()
+		f.stop(0, 1, 2, 3, 4, 5)
+		older := f.dirs
+		for i := range 3 {
+			older[i] = f.TempDir()
+			r.Must(os.CopyFS(older[i], os.DirFS(f.dirs[i])))
+		}
+		f.open(0, 1, 2, 3, 4, 5)
+		f.activate(0, 1, 2, 3, 4, 5)
+		f.through(3).Removes("a")
+		time.Sleep(time.Second)
+		f.stop(0, 1, 2, 3, 4, 5)
+		f.dirs, f.label = older, "disaster"
+		f.open(0, 1, 2, 3, 4, 5)
+		f.activate(0, 1, 2, 3, 4, 5)
+		time.Sleep(5 * time.Second)
+		if leader, _, err := f.nodes[0].Leader(f.Context(), "a"); err == nil {
+			f.Errorf("node %v leads the group whose only replica was deleted", leader)
+		}
+	})
+}
+
+func TestASubscriberAddsAndRemovesGroupsWhenAnswersAreLost(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		r, routes := f.through(5), testbed.Undoer(f.nodes[5]).Router
+		leader := slices.IndexFunc(f.nodes[:], func(n *fleet.Node) bool { return n.ID() == routes.CatalogLeader() })
+		f.network.Hold(leader, 5, 20*time.Second)
+		r.Must(r.Node.AddConsensusGroup(testbed.WithTime(f.T), "a", 3, f.clubs))
+		time.Sleep(time.Minute)
+		g, _ := testbed.Catalog(f.nodes[0]).Load().Group("a")
+		remove := rpc.EncodeRequest(rpc.OpForward, control.Request{Remove: &control.RemoveRequest{Name: "a", Group: g.ID}})
+		for _, exists := range []error{nil, fleet.ErrGroupExists} { // the repeated request spares the next group
+			_, err := routes.AtCatalog(r.Ctx, remove, true, rpc.ServeTimeout)
+			r.Must(err)
+			if err := r.Node.AddConsensusGroup(r.Ctx, "a", 3, f.clubs); !errors.Is(err, exists) {
+				f.Fatalf("adding the group again: %v, want %v", err, exists)
+			}
+		}
+	})
+}
+
+func TestABorrowedTableHasAllItsParts(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		routes := testbed.Undoer(f.nodes[5]).Router
+		const batches, names = 30, 400 // more than a megabyte
+		for batch := range batches {
+			add := &catalog.AddGroups{Type: "other", Replicas: 3}
+			for i := range names {
+				add.Names = append(add.Names, fmt.Sprintf("%d/%03d/%0100d", batch, i, 0))
+			}
+			_, err := routes.Propose(f.Context(), add)
+			testbed.NoErrors(f.T, err)
+		}
+		want := testbed.Catalog(f.nodes[0]).Load()
+		for range 7 { // more than all holders lend at a time
+			c, err := routes.BorrowTable(f.Context())
+			testbed.NoErrors(f.T, err)
+			if got := c.NumUnused(); got < batches*names || got < want.NumUnused() {
+				f.Fatalf("the copy has %d of %d names", got, want.NumUnused())
+			}
+		}
 	})
 }
