@@ -47,8 +47,15 @@ func New() *Table { return newTable(maxNames) }
 
 func newTable(limit int) *Table {
 	t := &Table{limit: max(limit/2, 1)}
-	t.generations.Store(&generations{newGeneration(0), newGeneration(0)})
+	t.Clear()
 	return t
+}
+
+// Clear removes all routes.
+func (t *Table) Clear() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.generations.Store(&generations{newGeneration(0), newGeneration(0)})
 }
 
 // Get returns the route of a name.

@@ -42,6 +42,9 @@ func newCatalogRecover(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if withoutCopy && strings.Contains(plan.Refused, "--without-copy") {
+					plan.Refused = ""
+				}
 				if dry && a.json() {
 					return a.printJSON(plan)
 				}
@@ -90,6 +93,8 @@ func (a *app) printRecovery(p *view.CatalogRecovery) error {
 	var lines []string
 	if p.Refused != "" {
 		lines = append(lines, "A recovery would be refused: "+p.Refused)
+	} else if p.Node == "" {
+		lines = append(lines, "A recovery rebuilds the catalog from the replicas on the reachable nodes.")
 	} else {
 		lines = append(lines, fmt.Sprintf("A recovery continues from the copy of node %s. Changes of the fleet that only unreachable nodes have are lost.", p.Node))
 	}

@@ -62,6 +62,10 @@ func (a *app) printStatus(s view.Status) error {
 	if s.ClusterVersion != 0 {
 		facts.add("cluster version", s.ClusterVersion)
 	}
+	if len(s.Nodes) == 0 && len(s.Problems) > 0 { // no copy of the catalog answers, so the counts are unknown
+		a.printGrid(facts)
+		return a.printProblems(s.Problems)
+	}
 	facts.add("nodes", len(s.Nodes))
 	facts.add("groups", s.Groups)
 	if s.GroupsUnused > 0 {

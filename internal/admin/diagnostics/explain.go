@@ -22,7 +22,8 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 	if !ok {
 		in.Router.CatchUpBriefly(ctx) // the group may be new
 		if g, ok = c.Find(name); !ok {
-			return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, group.ErrNoGroup)
+			err := cmp.Or(in.Router.CheckComplete(ctx, c), group.ErrNoGroup)
+			return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, err)
 		}
 		if err := g.CheckUsed(); err != nil {
 			return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, err)

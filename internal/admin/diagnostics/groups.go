@@ -1,6 +1,7 @@
 package diagnostics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,12 +33,16 @@ func (in *Inspector) groupStatus(ctx context.Context, c *catalog.Machine, about 
 	if name == catalog.GroupName {
 		return in.catalogStatus(ctx, c)
 	}
-	if _, err := in.Router.LocateHere(ctx, name); errors.Is(err, group.ErrNoGroup) {
+	found, err := in.Router.LocateHere(ctx, name)
+	if errors.Is(err, group.ErrNoGroup) {
 		return view.GroupStatus{}, fmt.Errorf("fleet: %w", err)
 	}
 	g, ok := c.Find(name)
 	if !ok {
-		return view.GroupStatus{}, fmt.Errorf("fleet: group %q: %w", name, group.ErrNoGroup)
+		if found.Group >= c.NextGroup() {
+			err = fmt.Errorf("it is newer than the copy of the catalog on node %s: %w", in.Name, rpc.ErrNobodyToAsk)
+		}
+		return view.GroupStatus{}, fmt.Errorf("fleet: group %q: %w", name, cmp.Or(err, group.ErrNoGroup))
 	}
 	ns := catalog.NamesOf(c.Nodes())
 	v := view.GroupStatus{
@@ -163,6 +168,9 @@ func (in *Inspector) addFailed(ctx context.Context, g ident.GroupID, v *view.Gro
 func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about api.About) ([]view.Group, error) {
 	if about.Names {
 		return in.groupNames(ctx, about)
+	}
+	if err := in.Router.CheckComplete(ctx, c); err != nil {
+		return nil, err
 	}
 	var on ident.NodeID
 	if about.Node != "" {

@@ -100,7 +100,12 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 		})
 	}
 	if awaited := ns.AllOf(in.Reconciler.Control.Awaited(c)); len(awaited) > 0 {
-		out = append(out, awaitedProblem(awaited))
+		p := awaitedProblem(awaited)
+		if c.LostTable() {
+			p.Remedy = "start those nodes, or use fleetctl node forget for each that is lost for good; " +
+				"groups that were only on forgotten nodes must then be restored from a backup"
+		}
+		out = append(out, p)
 	}
 	for _, node := range nodes {
 		switch alive := in.Peers.Hears(node.ID); {

@@ -54,9 +54,11 @@ func (in *Inspector) statusOfSubscriber(ctx context.Context, about api.About) (v
 	asking, cancel := scheduler.WithCancel(ctx, in.Exec)
 	defer cancel()
 	defer in.Exec.AfterFunc(statusAskTimeout, func() {
-		if len(in.Router.Holders()) == 0 {
-			cancel()
-		}
+		in.Exec.Background(func(context.Context) {
+			if !in.Router.ReachesHolder(asking) {
+				cancel()
+			}
+		})
 	})()
 	s, err := ask(asking, in, api.Status, about, in.statusHere)
 	v := in.Catalog.View()

@@ -24,8 +24,8 @@ import (
 const WithoutCopy = "without-copy"
 
 var errNoCopy = fmt.Errorf("no node with a copy of the catalog can be reached: bring one of them back; if all are "+
-	"lost for good, --without-copy (the confirmation %q) rebuilds the catalog from the replicas, and loses unused "+
-	"groups and placement labels: %w", WithoutCopy, catalog.ErrRefused)
+	"lost for good, --without-copy (in the API, the confirmation %q) rebuilds the catalog from the replicas, "+
+	"and loses unused groups and placement labels: %w", WithoutCopy, catalog.ErrRefused)
 
 // haveState reports whether a replica runs that is a member by its own log. A new one is not until it has its copy.
 func (s Replicas) haveState() bool {

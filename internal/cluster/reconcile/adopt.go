@@ -81,6 +81,29 @@ func membersOf(all []consensus.Member) []catalog.Member {
 	return out
 }
 
+// A recoveryStage changes whenever a recovery may have renamed groups. Nodes that have no records of those groups
+// cannot tell which of their routes are wrong then. It is zero in a fleet whose catalog was never recovered.
+type recoveryStage struct {
+	followed, viewed ident.GroupID
+	told             int // nodes
+}
+
+func (r *Reconciler) recoveryStage() (s recoveryStage) {
+	if r.Catalog.Group() == ident.Catalog {
+		return s
+	}
+	s.followed = r.Catalog.Group()
+	if v := r.Catalog.View(); v != nil {
+		s.viewed = v.ID()
+		for _, node := range v.Nodes() {
+			if v.Told(node.ID) {
+				s.told++
+			}
+		}
+	}
+	return s
+}
+
 // nameOf returns the name of a group for calls, or "" if the name belongs to another group by now. That happens when a recovered
 // catalog adopts a group whose name was given again.
 func (r *Reconciler) nameOf(info *engine.Info) string {

@@ -110,8 +110,13 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 	var of catalog.View
 	var leaderless elections
 	var restoring catalog.Restores
+	var recovery recoveryStage
 	for {
 		changed, wait := r.Catalog.Changed(), time.Duration(0)
+		if now := r.recoveryStage(); now != recovery {
+			recovery = now
+			r.Router.Table.Clear()
+		}
 		if c := r.Catalog.View(); c != nil {
 			if c != of {
 				of, seen = c, 0

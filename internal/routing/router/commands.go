@@ -92,7 +92,7 @@ func endAll(calls []oneOfMany, err error) {
 
 // isReady reports whether this node can send a command to a group at once: it knows whom to ask, and has a session or needs none.
 func (r *Router) isReady(name string) bool {
-	route, ok := r.Table.Get(name)
+	route, ok := r.cachedRoute(name)
 	if !ok {
 		route, ok = r.guess(name, new(backoff))
 	}

@@ -11,11 +11,30 @@ import (
 // unknown for good if its group has ended since.
 func (r *Router) cachedRoute(name string) (cache.Route, bool) {
 	route, ok := r.Table.Get(name)
-	if ok && route.Leader != 0 && route.Leader != r.ID && !route.Group.IsCatalog() && r.hasDeparted(route.Leader) {
+	if !ok || route.Group.IsCatalog() {
+		return route, ok
+	}
+	if route.Leader != 0 && route.Leader != r.ID && r.hasDeparted(route.Leader) || r.mayBeRenamed(name, route.Group) {
 		r.Table.Drop(name, route)
 		return cache.Route{}, false
 	}
 	return route, ok
+}
+
+// mayBeRenamed reports whether a recovered catalog may have given a group's name to another one. Unlike a removed
+// group, a renamed one still serves, so a route to it would never fail.
+func (r *Router) mayBeRenamed(name string, id ident.GroupID) bool {
+	if r.Catalog.Group() == ident.Catalog {
+		return false
+	}
+	v := r.Catalog.View()
+	if v == nil {
+		return false
+	}
+	if g, known := v.GroupByID(id); known {
+		return g.Name != name
+	}
+	return !v.OnlyHead() && id < v.NextGroup() && v.MayExist(id) // it waits for its adoption
 }
 
 // hasDeparted reports whether a node has left the fleet or was declared dead. A wrong answer only costs a lookup of the

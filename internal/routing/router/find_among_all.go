@@ -43,6 +43,7 @@ type searches struct {
 type Found struct {
 	Seen   catalog.Position // of the node's view
 	Groups []FoundGroup
+	Newest ident.GroupID `msgpack:",omitempty"` // the highest that the node knows of, if no names were asked for
 }
 
 // A FoundGroup serves, as far as one of its replicas knows.
@@ -162,6 +163,12 @@ func (r *Router) ServeFind(names []string) (found Found) {
 	}
 	found.Seen = v.Seen()
 	unrecorded := r.unrecordedReplicas(v)
+	if len(names) == 0 {
+		found.Newest = v.NextGroup() - 1
+		for _, ids := range unrecorded {
+			found.Newest = max(found.Newest, slices.Max(ids))
+		}
+	}
 	for _, name := range names[:min(len(names), maxLookups)] {
 		ids := unrecorded[name]
 		if g, ok := v.Group(name); ok {

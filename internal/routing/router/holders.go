@@ -149,3 +149,26 @@ func (r *Router) Known(name string) (cache.Route, bool) {
 	route, ok := r.Table.Get(name)
 	return route, ok && v.Partial()
 }
+
+// newestGroupAt returns the highest group ID that some nodes know of, or 0 if none of them answers.
+func (r *Router) newestGroupAt(ctx context.Context, nodes []ident.NodeID) (newest ident.GroupID) {
+	nodes, request := slices.DeleteFunc(nodes, r.isSilent), rpc.EncodeRequest(rpc.OpFind, []string{})
+	rpc.AskAll(ctx, r.Client, nodes, request, searchTimeout, func(_ ident.NodeID, found Found, _ error) {
+		newest = max(newest, found.Newest)
+	})
+	return newest
+}
+
+// ReachesHolder reports whether any holder answers. It takes up to a second, while gossip may need half a minute.
+func (r *Router) ReachesHolder(ctx context.Context) bool {
+	return !r.lacksCatalogLeader() || r.newestGroupAt(ctx, r.Holders()) != 0
+}
+
+// CheckComplete returns a retryable error if a copy has no leader, and other nodes know of groups that it lacks.
+func (r *Router) CheckComplete(ctx context.Context, c *catalog.Machine) error {
+	if !r.lacksCatalogLeader() || !c.HasSubscribers() || r.newestGroupAt(ctx, r.Peers.Active()) < c.NextGroup() {
+		return nil
+	}
+	return fmt.Errorf("the catalog has no leader, and the copy on node %s lacks some groups: %w", r.Name,
+		rpc.ErrNobodyToAsk)
+}

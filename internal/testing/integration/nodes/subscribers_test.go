@@ -47,7 +47,8 @@ func withSubscribers(t *testing.T, test func(*subscribingFleet)) {
 
 func (f *subscribingFleet) open(numbers ...int) {
 	for _, i := range numbers {
-		c := fleet.Config{DataDir: f.dirs[i], Name: fmt.Sprint("n", i), Types: []group.Type{f.clubs}, Restored: f.label}
+		c := fleet.Config{DataDir: f.dirs[i], Name: fmt.Sprint("n", i), Restored: f.label}
+		c.Types = []group.Type{f.clubs, testbed.CounterType}
 		if i > 0 {
 			c.Join = []string{f.nodes[0].GossipAddr()}
 		}
@@ -229,6 +230,12 @@ func TestHazard431_AStaleCopyHidesNoGroup(t *testing.T) {
 		f.open(2, 3, 4, 5)
 		time.Sleep(10 * time.Second)
 		for i := 2; i < 6; i++ {
+			if list, err := f.nodes[i].ListGroups(f.Context(), fleet.GroupFilter{}, "", 100); err == nil {
+				f.Errorf("node %d lists %d groups from a copy that lacks one", i, len(list))
+			}
+			if _, err := f.nodes[i].GroupStatus(f.Context(), "new"); errors.Is(err, group.ErrNoGroup) {
+				f.Errorf("node %d: %v", i, err)
+			}
 			for _, name := range []string{"moved", "new"} {
 				if _, _, err := f.nodes[i].Leader(f.Context(), name); err != nil {
 					f.Errorf("node %d does not find %q: %v", i, name, err)
@@ -302,6 +309,38 @@ func TestABorrowedTableHasAllItsParts(t *testing.T) {
 			if got := c.NumUnused(); got < batches*names || got < want.NumUnused() {
 				f.Fatalf("the copy has %d of %d names", got, want.NumUnused())
 			}
+		}
+	})
+}
+
+func TestHazard431_NoRouteLeadsToARenamedGroup(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		expect := func(node int, want int64) {
+			f.Helper()
+			if got, err := testbed.Add.Call(f.Context(), f.nodes[node], "x", 1); got != want {
+				f.Fatalf("the counter is at %d through node %d, want %d: %v", got, node, want, err)
+			}
+		}
+		f.stop(2)
+		testbed.NoErrors(f.T, f.nodes[0].AddConsensusGroup(testbed.WithTime(f.T), "x", 5, testbed.CounterType))
+		for i := range int64(20) {
+			expect(0, i+1)
+		}
+		f.stop(0, 1, 3, 4, 5)
+		f.open(2)
+		time.Sleep(time.Minute)
+		r := f.through(2)
+		r.Must(r.Node.RecoverCatalog(r.Ctx, "catalog", false))
+		f.activate(2)
+		r.Must(r.Node.AddConsensusGroup(testbed.WithTime(f.T), "x", 1, testbed.CounterType))
+		f.stop(2)
+		f.open(0, 1, 3, 4, 5) // they learn routes to the older group before they hear of the recovery
+		expect(0, 21)
+		f.open(2)
+		f.activate(2, 0, 1, 3, 4, 5)
+		time.Sleep(time.Minute)
+		for i := range f.nodes {
+			expect(i, int64(i+1))
 		}
 	})
 }
