@@ -113,6 +113,9 @@ func (f *fleetRun) drawPlacement() (p group.Placement) {
 
 // labels are those of a machine. They change when it moves.
 func (m *machine) labels() map[string]string {
+	if m.fixedLabels != nil {
+		return m.fixedLabels
+	}
 	return map[string]string{"disk": [...]string{"ssd", "hdd"}[(m.node.place+m.moves)%2]}
 }
 

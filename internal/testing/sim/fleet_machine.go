@@ -37,6 +37,8 @@ type machine struct {
 
 	later map[ident.NodeID]uint64 // the newest start of each other node that it has accepted
 
+	fixedLabels map[string]string // if a script has chosen them
+
 	// of the current process
 	api     *fleet.Node // nil while it opens
 	scanner *scan.Scanner
