@@ -245,3 +245,15 @@ func TestHazard431_AStaleHeadLetsNoDuplicatePass(t *testing.T) {
 		r.expectWell()
 	})
 }
+
+func TestHazard431_NoListingIsPartialAfterARecovery(t *testing.T) {
+	integration.Only(t)
+	withSubscribers(t, 4, func(r *subscriberRun) {
+		r.addUsers()
+		r.stop(r.subscribers[0])
+		r.recoverWithoutCopy()
+		if r.on(r.operator(), r.listNames) == nil || r.on(r.operator(), r.listGroups) == nil {
+			r.t.Error("a listing succeeds before all nodes have reported their groups")
+		}
+	})
+}
