@@ -20,7 +20,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-func (in *Inspector) archives(_ context.Context, c *catalog.Machine, _ api.About) ([]view.Archive, error) {
+func (in *Inspector) archives(ctx context.Context, c *catalog.Machine, _ api.About) ([]view.Archive, error) {
+	if err := in.Router.CheckComplete(ctx, c); err != nil {
+		return nil, err
+	}
 	out := []view.Archive{}
 	for _, a := range c.Archives() {
 		out = append(out, view.Archive{Name: a.Name, Type: a.Type, GroupID: a.ID, Removed: time.Unix(0, a.PhaseSince).UTC()})
@@ -166,11 +169,11 @@ func (in *Inspector) addFailed(ctx context.Context, g ident.GroupID, v *view.Gro
 }
 
 func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about api.About) ([]view.Group, error) {
-	if about.Names {
-		return in.groupNames(ctx, about)
-	}
 	if err := in.Router.CheckComplete(ctx, c); err != nil {
 		return nil, err
+	}
+	if about.Names {
+		return in.groupNames(ctx, about)
 	}
 	var on ident.NodeID
 	if about.Node != "" {

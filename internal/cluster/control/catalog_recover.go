@@ -57,6 +57,9 @@ func (ctl *CatalogRecovery) RecoverCatalog(ctx context.Context, r CatalogRecover
 	}
 	r.Chosen = true
 	_, err = ctl.Client.AskFor(ctx, from.Node, rpc.EncodeRequest(rpc.OpRecoverCatalog, r), rpc.ServeTimeout)
+	if err == nil {
+		ctl.follower.FollowNewest(ctx)
+	}
 	return err
 }
 

@@ -184,6 +184,8 @@ func (d *decision) hold(g *catalog.Group, kind placement.Kind) Hold {
 		return HeldForSafety
 	case d.lacksQuorum(g):
 		return HeldNoQuorum
+	case g.Unconfirmed:
+		return HeldMoving // a recovered catalog takes no target until the group has reported its members
 	case departure != catalog.Unhurried && (g.Settled == g.Epoch || g.Cause.Kind == placement.Lead):
 		return "" // a deadline waits neither for a cooldown nor for a transfer to the preferred leader
 	case g.Settled != g.Epoch && (kind != placement.Repair || !d.hopeless(g)):

@@ -164,8 +164,14 @@ func (r *Router) ReachesHolder(ctx context.Context) bool {
 	return !r.lacksCatalogLeader() || r.newestGroupAt(ctx, r.Holders()) != 0
 }
 
-// CheckComplete returns a retryable error if a copy has no leader, and other nodes know of groups that it lacks.
+// CheckComplete returns a retryable error if a copy is being rebuilt from the replicas, or if it has no leader and
+// other nodes know of groups that it lacks.
 func (r *Router) CheckComplete(ctx context.Context, c *catalog.Machine) error {
+	if c.LostTable() {
+		if err := r.Groups.AllTold(ctx); err != nil {
+			return err
+		}
+	}
 	if !r.lacksCatalogLeader() || !c.HasSubscribers() || r.newestGroupAt(ctx, r.Peers.Active()) < c.NextGroup() {
 		return nil
 	}

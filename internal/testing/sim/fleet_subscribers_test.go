@@ -257,3 +257,36 @@ func TestHazard431_NoListingIsPartialAfterARecovery(t *testing.T) {
 		}
 	})
 }
+
+func TestHazard431_ASubscriberBacksUpAndRemovesWithFullDisks(t *testing.T) {
+	integration.Only(t)
+	withSubscribers(t, 3, func(r *subscriberRun) {
+		r.addUsers()
+		for _, full := range [][]*machine{{r.operator()}, r.holders} {
+			for _, m := range full {
+				m.node.disk.fill(0)
+			}
+			r.await(func() string {
+				missing := ""
+				for _, m := range full {
+					if !m.node.log.Full() {
+						missing = "the log of " + m.name + " is not full"
+						m.node.host.Maintenance.ProbeDisk()
+						m.node.busy()
+					}
+				}
+				return missing
+			})
+			r.mustOn(r.operator(), func(ctx context.Context, api *fleet.Node) error {
+				made, err := api.Backup(ctx, io.Discard, fleetview.BackupOptions{})
+				if err == nil && made.Groups != len(r.writes) {
+					r.t.Errorf("the backup has %d of %d groups", made.Groups, len(r.writes))
+				}
+				return err
+			})
+			r.operator().node.disk.hasRoom()
+			r.Wait(noticeTime)
+		}
+		r.removeUser("shared")
+	})
+}
