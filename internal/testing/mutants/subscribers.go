@@ -33,7 +33,7 @@ var subscriberMutants = []Mutant{
 	inFeed("releases-a-newer-replica", "feed.go", "asked && !g.Releases(stray)", "asked && stray == 0"),
 	inFeed("follows-an-older-holder", "feed.go", " || m.index < from.Seen", ""),
 	inFeed("takes-an-older-copy", "subscription.go", " || !whole.Reaches(m.Seen())", ""),
-	inFeed("acts-on-a-stored-head", "subscription.go", " && !m.onlyHead() {", " {"),
+	inFeed("acts-on-a-stored-head", "subscription.go", " && !m.OnlyHead() {", " {"),
 	inFeed("skips-lost-changes", "feed.go", "if !complete {", "if !complete && false {"),
 }
 
@@ -85,7 +85,7 @@ var simulatedSubscriberMutants = slices.Concat(
 	),
 	inScript("ListingsAreCompleteOrFail",
 		inRole("lists-its-view", "state/catalog/local.go",
-			"m != nil && !m.Partial() {\n\t\treturn m", "m != nil && (!m.Partial() || m.onlyHead()) {\n\t\treturn m"),
+			"m != nil && !m.Partial() {\n\t\treturn m", "m != nil && (!m.Partial() || m.OnlyHead()) {\n\t\treturn m"),
 	),
 	inScript("ASubscriberHoldsTheTableForEachBackup",
 		inRole("keeps-its-former-copy", "cluster/bootstrap/role.go", "step = b.deleteCopy", "return true, nil"),

@@ -3,7 +3,9 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +13,6 @@ import (
 	fleetview "github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
-	"github.com/raftfleet/raftfleet/placement"
 )
 
 // noticeTime is enough for the fleet to notice that a node is down.
@@ -80,6 +81,7 @@ func TestHazard431_GroupsChangeBehindASubscriber(t *testing.T) {
 				}
 				r.expectWrites(stale) // it caches the last two routes
 				disturb(r, stale)
+				back := r.now + int64(away) // its state cannot tell, since a duplicate heartbeat may revive it
 				r.Wait(noticeTime)
 				r.removeUser("removed")
 				r.removeUser("recreated")
@@ -90,10 +92,11 @@ func TestHazard431_GroupsChangeBehindASubscriber(t *testing.T) {
 					g, _ := r.catalog.machine.Group("moved-back")
 					return r.groupProblem(g)
 				})
-				if state, _ := r.stateOf(stale.node.id); name != "connected" && state == placement.Active {
+				if r.now >= back {
 					r.t.Fatal("the subscriber has returned before its groups have moved")
 				}
 				r.place("moved-back", onSubscribers)
+				r.Wait(time.Duration(back - r.now))
 				r.awaitNodes()
 				r.expectAbsent(stale, "removed")
 				r.must(r.write(stale, "recreated", "recreated"))
@@ -262,21 +265,20 @@ func TestHazard431_ASubscriberBacksUpAndRemovesWithFullDisks(t *testing.T) {
 	integration.Only(t)
 	withSubscribers(t, 3, func(r *subscriberRun) {
 		r.addUsers()
+		for _, m := range r.holders {
+			r.addUser("on-"+m.name, 1, onMachine(m))
+		}
 		for _, full := range [][]*machine{{r.operator()}, r.holders} {
 			for _, m := range full {
 				m.node.disk.fill(0)
-			}
-			r.await(func() string {
-				missing := ""
-				for _, m := range full {
-					if !m.node.log.Full() {
-						missing = "the log of " + m.name + " is not full"
-						m.node.host.Maintenance.ProbeDisk()
-						m.node.busy()
+				r.await(func() string {
+					if m.node.log.Full() {
+						return ""
 					}
-				}
-				return missing
-			})
+					long := strings.Repeat(fmt.Sprint(r.now), 400)
+					return fmt.Sprint("the log is not full: ", r.write(m, "on-"+m.name, long))
+				})
+			}
 			r.mustOn(r.operator(), func(ctx context.Context, api *fleet.Node) error {
 				made, err := api.Backup(ctx, io.Discard, fleetview.BackupOptions{})
 				if err == nil && made.Groups != len(r.writes) {
