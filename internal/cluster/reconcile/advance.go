@@ -104,12 +104,17 @@ func (r *Reconciler) hasNoStep(id ident.GroupID) bool {
 		info.Sealed == 0 && (g.Preferred == 0 || g.Preferred == r.ID)
 }
 
+// openedAtOnce is up to which length the groups of a complete restore fill the queue. Opening all of them can take
+// minutes, and a group that a call wakes meanwhile must not wait for the others.
+const openedAtOnce = 128
+
 // followCatalog queues every group whose record changed and that this node leads.
 func (r *Reconciler) followCatalog(ctx context.Context) {
 	var seen uint64
 	var of catalog.View
 	var leaderless elections
 	var restoring catalog.Restores
+	var closed []ident.GroupID // restored groups that sleep, see openedAtOnce
 	var recovery recoveryStage
 	for {
 		changed, wait := r.Catalog.Changed(), time.Duration(0)
@@ -138,10 +143,17 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			before := restoring
 			restoring = c.Restores().Incomplete()
 			if len(before) > 0 && !slices.EqualFunc(before, restoring, catalog.Restore.Same) { // the groups of one can open now
+				closed = nil
 				for _, info := range r.Directory.NotableIf(func(info *engine.Info) bool { return info.Sealed != 0 }) {
-					groups = append(groups, info.Group)
+					if info.Asleep || info.Unloaded {
+						closed = append(closed, info.Group)
+					} else {
+						groups = append(groups, info.Group) // a caller may be waiting
+					}
 				}
 			}
+			opening := min(len(closed), r.queue.room(openedAtOnce, r.Exec.Now()))
+			groups, closed = append(groups, closed[:opening]...), closed[opening:]
 			// A node that came back may be the preferred leader of groups that did not change. One that went may have led very many groups,
 			// and they wait for nothing.
 			back := slices.DeleteFunc(slices.Clone(nodes), func(id ident.NodeID) bool {
@@ -172,6 +184,9 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 				return here && info.Leader == 0
 			}
 			wait = leaderless.step(r.Exec.Now())
+			if len(closed) > 0 {
+				wait = electPause
+			}
 		}
 		if r.Exec.Await(ctx, wait, changed) != nil {
 			return

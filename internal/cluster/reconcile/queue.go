@@ -119,6 +119,16 @@ func (q *queue) take(now time.Time) (ready []look, next time.Time) {
 	return ready, time.Time{}
 }
 
+// room returns by how many looks those that were taken and are not done fall short of a limit.
+func (q *queue) room(limit int, now time.Time) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.order) > 0 && len(q.running) > 0 && !q.order[0].at.After(now) { // others still wait to be taken
+		return 0
+	}
+	return max(0, limit-len(q.running))
+}
+
 // done ends a look that take has returned.
 func (q *queue) done(g ident.GroupID) {
 	q.mu.Lock()

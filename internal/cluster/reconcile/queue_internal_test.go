@@ -55,3 +55,13 @@ func TestAGroupThatAwaitsItsLeaderIsLeftAlone(t *testing.T) {
 		t.Fatalf("%v are due after a change of the catalog", ready)
 	}
 }
+
+func TestAQueueHasNoRoomWhileLooksWait(t *testing.T) {
+	q, now := newQueue(), time.Unix(1, 0)
+	q.add(2, now)
+	q.add(3, now.Add(time.Second))
+	q.take(now)
+	if early, late := q.room(10, now), q.room(10, now.Add(time.Second)); early != 9 || late != 0 {
+		t.Errorf("the queue has room for %d looks, and for %d when the next one is due", early, late)
+	}
+}
