@@ -79,7 +79,7 @@ func (r *Router) findAmongAll(ctx context.Context, name string, unavailable erro
 // never accepts a group that the copy knows to be gone.
 func (r *Router) findNewer(ctx context.Context, name string) (LocateReply, bool) {
 	c := r.Catalog.Current()
-	if c == nil || !r.lacksCatalogLeader() || !c.HasSubscribers() {
+	if c == nil || !c.HasSubscribers() || !r.lacksCatalogLeader() {
 		return LocateReply{}, false
 	}
 	stalled := r.searches.stalledFor(c.Index(), r.Exec.Monotonic())
