@@ -51,6 +51,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return s.Router.ServeRecords(ctx, body)
 	case rpc.OpTable:
 		return rpc.Handle(body, rpc.With(ctx, s.Router.ServeTable))
+	case rpc.OpRoutes:
+		return rpc.Handle(body, rpc.Infallible(s.Router.ServeRoutes))
 	case rpc.OpFind:
 		return rpc.Handle(body, rpc.Infallible(s.Router.ServeFind))
 	case rpc.OpNeeded:

@@ -87,6 +87,7 @@ type Router struct {
 	catchUps      catchUps
 	probes        probes
 	searches      searches
+	misses        misses
 	loans         loans
 	lastHolder    atomic.Uint64 // the node that has last answered for the catalog
 	tickets       atomic.Uint64 // the last number of a forwarded query
@@ -183,6 +184,14 @@ func (r *Router) knownRoute(name string, avoid *backoff) (route cache.Route, fou
 }
 
 func (r *Router) locateRoute(ctx context.Context, name string, avoid *backoff) (cache.Route, error) {
+	if avoid.first() && name != catalog.GroupName && r.Catalog.Subscribes() {
+		defer r.misses.running.Add(-1)
+		if r.misses.running.Add(1) > singleLookups && r.fetchHint(ctx, name) {
+			if route, ok := r.cachedRoute(name); ok && route.Leader != 0 {
+				return route, nil
+			}
+		}
+	}
 	reply, err := r.Locate(ctx, name)
 	if err != nil {
 		return cache.Route{}, err

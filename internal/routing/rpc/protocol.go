@@ -103,6 +103,7 @@ const (
 	OpObjects                             // indexes.ObjectsRequest
 	OpNeeded                              // a NodeID: the redundancy that the fleet awaits from it
 	OpTable                               // router.TableRequest: a part of a snapshot of the catalog
+	OpRoutes                              // names: a router.Hint for those that have a group
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
