@@ -62,11 +62,13 @@ func (r *Router) fetchHints(ctx context.Context) error {
 	names := r.misses.names
 	r.misses.names = nil
 	r.misses.mu.Unlock()
-	if len(names) == 0 {
+	holders := r.Holders()
+	if len(names) == 0 || len(holders) == 0 {
 		return nil
 	}
 	request := rpc.EncodeRequest(rpc.OpRoutes, names)
-	hints, err := rpc.Decoded[[]Hint](r.AskHolder(ctx, r.CatalogLeader(), request, searchTimeout))
+	holder := holders[uint64(r.ID)%uint64(len(holders))] // the leader alone would limit the whole fleet
+	hints, err := rpc.Decoded[[]Hint](r.AskHolder(ctx, holder, request, rpc.AskTimeout))
 	for _, h := range hints {
 		r.Table.Put(h.Name, cache.Route{Group: ident.GroupID(h.Group), Type: h.Type, Leader: ident.NodeID(h.Leader)})
 	}
