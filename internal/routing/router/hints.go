@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -62,7 +63,7 @@ func (r *Router) fetchHints(ctx context.Context) error {
 	names := r.misses.names
 	r.misses.names = nil
 	r.misses.mu.Unlock()
-	holders := r.Holders()
+	holders := slices.DeleteFunc(r.Holders(), r.isSilent)
 	if len(names) == 0 || len(holders) == 0 {
 		return nil
 	}
@@ -78,7 +79,7 @@ func (r *Router) fetchHints(ctx context.Context) error {
 // ServeRoutes answers rpc.OpRoutes.
 func (r *Router) ServeRoutes(names []string) (hints []Hint) {
 	c := r.Catalog.Current()
-	if c == nil {
+	if c == nil || r.lacksCatalogLeader() { // this copy may be far behind
 		return nil
 	}
 	add := func(g *catalog.Group) {

@@ -344,3 +344,26 @@ func TestHazard431_NoRouteLeadsToARenamedGroup(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyHoldersWithALeaderGiveRoutesInBatches(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		f.through(0).Has("a", 1, "ann@x")
+		f.through(0).Has("b", 1, "bob@x")
+		hinted := func(node int) (names []string) {
+			for _, hint := range testbed.Undoer(f.nodes[node]).Router.ServeRoutes([]string{"absent", "a"}) {
+				if hint.Type == "club" {
+					names = append(names, hint.Name)
+				}
+			}
+			return names
+		}
+		if names := hinted(0); !slices.Equal(names, []string{"a", "b"}) {
+			f.Errorf("a holder gives routes to %q, want a and the next name", names)
+		}
+		if names := hinted(3); names != nil {
+			f.Errorf("a subscriber gives routes to %q", names)
+		}
+		f.stop(1, 2)
+		testbed.Eventually(f.T, "a holder without a leader gives no routes", func() bool { return hinted(0) == nil })
+	})
+}
