@@ -25,7 +25,10 @@ import (
 const childCommand = "child-of-fleetbench"
 
 // types are those of all measured groups.
-var types = []group.Type{bankType, vaultType, tallyType, visitorsType, pageType, alarmsType, noticeType, tenantType, accountTypes["machine"].Type, accountTypes["object"].Type, accountTypes["timed"].Type}
+var types = []group.Type{
+	bankType, vaultType, tallyType, visitorsType, pageType, alarmsType, noticeType, tenantType, counterType,
+	accountTypes["machine"].Type, accountTypes["object"].Type, accountTypes["timed"].Type,
+}
 
 // child is one node and what it measures.
 type child struct {
@@ -95,6 +98,7 @@ func (c *child) removeData() {
 // OpenArgs are the arguments of Open.
 type OpenArgs struct {
 	Name, Dir string
+	Zone      string // empty for a zone of its own
 	Join      []string
 	Gossip    string // the address; empty for any
 	Memory    Memory
@@ -144,7 +148,7 @@ func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	if o.Shops != nil {
 		all = newShops(*o.Shops).types()
 	}
-	c.node, err = activate(c.ctx, "zone-"+o.Name, o.RTT, fleet.Config{
+	c.node, err = activate(c.ctx, cmp.Or(o.Zone, "zone-"+o.Name), o.RTT, fleet.Config{
 		DataDir: o.Dir, Name: o.Name, Join: o.Join, Gossip: o.Gossip, Types: all, MemberMemory: c.limitMemory(o.Memory),
 		Registerer: elections, Admin: admin, Defaults: defaults,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),

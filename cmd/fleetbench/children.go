@@ -21,6 +21,7 @@ type process struct {
 	name   string
 	dir    string
 	gossip string
+	zone   string // empty if it has its own
 	cmd    *exec.Cmd
 	client *rpc.Client
 }
@@ -37,6 +38,7 @@ type children struct {
 	keep     time.Duration
 	shops    *ShopBuild
 	used     int // groups
+	zones    int // see options
 }
 
 // startChildren starts the processes one after another, and returns when all are in the
@@ -47,6 +49,7 @@ func startChildren(ctx context.Context, o *options, progress io.Writer) (*childr
 		return nil, fmt.Errorf("make a folder for the data: %w; see --dir", err)
 	}
 	c := &children{dir: dir, progress: progress, memory: o.memory, admin: o.admin, lease: o.Lease, rtt: o.RTT, keep: o.keep, shops: o.shopBuild}
+	c.zones = o.zones
 	began := time.Now()
 	for i := range o.Processes {
 		name := fmt.Sprintf("n%d", i+1)
@@ -80,6 +83,7 @@ func (c *children) launch(ctx context.Context, name, dir string, join []string) 
 	if err == nil {
 		p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{
 			Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin, Lease: c.lease, RTT: c.rtt, Keep: c.keep, Shops: c.shops,
+			Zone: p.zone,
 		})
 	}
 	return p, err
@@ -92,6 +96,9 @@ func (c *children) spawn(name, dir string) (*process, error) {
 		return nil, err
 	}
 	p := &process{name: name, dir: dir, cmd: exec.Command(self, childCommand)}
+	if c.zones > 0 {
+		p.zone = fmt.Sprintf("zone-%d", len(c.all)%c.zones+1)
+	}
 	p.cmd.Stderr = os.Stderr
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that signals of the terminal reach only the parent
 	in, err := p.cmd.StdinPipe()

@@ -1,9 +1,11 @@
 // Command fleetbench measures a real fleet. It starts processes on loopback, gives them work, and prints one result.
-// Each process is a node in its own zone, with its own data folder, and does every sync.
+// Each process is a node, usually in its own zone, with its own data folder, and does every sync.
 //
 //	fleetbench write      commands a second, latency, CPU and memory
 //	fleetbench read       the same of linearizable queries
 //	fleetbench scale      both against the number of groups, with a plot
+//	fleetbench nodes      CPU time of a call against the number of nodes, with a plot
+//	fleetbench zones      a large fleet in three zones: packets at rest, and the loss of a node or a zone
 //	fleetbench idle       what groups cost that have nothing to do
 //	fleetbench wake       what groups cost that are on disk only, and how long a call of one takes
 //	fleetbench cold       more objects with timers than fit into memory: commands, peak memory, restarts and a kill
@@ -66,6 +68,7 @@ func newRoot() *cobra.Command {
 	root.AddCommand(
 		newLoadCommand("write", "Measure commands"),
 		newLoadCommand("read", "Measure linearizable queries"),
+		newNodesCommand(), newZonesCommand(),
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
 		newCompareCommand(), newSQLCommand(), newIndexesCommand(), newRestartsCommand(), newCatalogCommand(),

@@ -28,6 +28,7 @@ type options struct {
 	admin     bool          // the nodes serve the admin API
 	keep      time.Duration // the window of the banks' history
 	shopBuild *ShopBuild
+	zones     int // 0 gives each process its own zone
 }
 
 func (o *options) flags(c *cobra.Command, groups int) {

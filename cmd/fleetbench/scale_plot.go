@@ -4,15 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"strconv"
-)
-
-// The size of the plot, and the edges of its axes.
-const (
-	plotWidth, plotHeight = 680, 380
-	plotLeft, plotRight   = 72, 660
-	plotTop, plotBottom   = 72, 328
-	plotInset             = 36 // between the ends of the horizontal axis and the curves
 )
 
 // plot returns an SVG picture of the rates against the number of groups, which has a logarithmic axis.
@@ -29,20 +20,9 @@ func (r scaleResult) plot() []byte {
 	}
 	y := func(rate float64) float64 { return plotBottom - (plotBottom-plotTop)*rate/top }
 
-	var b bytes.Buffer
-	add := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	text := func(x, y float64, anchor, color, s string) {
-		add(`<text x="%.1f" y="%.1f" text-anchor="%s" fill="%s">%s</text>`, x, y, anchor, color, s)
-	}
-	const gray = "#57606a"
-	add(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="sans-serif" font-size="12">`, plotWidth, plotHeight)
-	add(`<rect width="100%%" height="100%%" fill="#fff"/>`)
-	add(`<text x="16" y="26" font-size="15" font-weight="bold" fill="#1f2328">Calls a second, each to a random group</text>`)
-	text(16, 46, "start", gray, r.setting()+". Bars: slowest to fastest round")
-	for rate := 0.0; rate <= top; rate += step {
-		add(`<path d="M%d %.1fH%d" stroke="#d8dee4"/>`, plotLeft, y(rate), plotRight)
-		text(plotLeft-8, y(rate)+4, "end", gray, spaced(int(rate)))
-	}
+	c := newCanvas("Calls a second, each to a random group", r.setting()+". Bars: slowest to fastest round")
+	add, text := c.add, c.text
+	c.scale(top, step)
 	for _, p := range r.Points {
 		text(x(p), plotBottom+18, "middle", gray, spaced(p.Groups))
 	}
@@ -67,25 +47,5 @@ func (r scaleResult) plot() []byte {
 		add(`<path d="M%.0f 22h18" stroke="%s" stroke-width="3"/>`, left, kind.color)
 		text(left+24, 26, "start", kind.color, kind.name)
 	}
-	add(`</svg>`)
-	return b.Bytes()
-}
-
-// roundStep returns the least of 1, 2, 5, 10, 20 and so on that is at least v.
-func roundStep(v float64) float64 {
-	for power := 1.0; ; power *= 10 {
-		for _, digit := range []float64{1, 2, 5} {
-			if digit*power >= v {
-				return digit * power
-			}
-		}
-	}
-}
-
-// spaced writes a number with spaces between its thousands.
-func spaced(n int) string {
-	if n < 1000 {
-		return strconv.Itoa(n)
-	}
-	return fmt.Sprintf("%s %03d", spaced(n/1000), n%1000)
+	return c.end()
 }
