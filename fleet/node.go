@@ -199,6 +199,7 @@ func (n *Node) close() error {
 		n.host.AnnounceStop()
 		n.giveUpLeaderships()
 		finishTransfers = n.reconciler.KeepTransferring()
+		n.router.SendLastReceipts()
 		n.host.Effects.Stop()
 		if n.cfg.SnapshotOnClose > 0 {
 			ctx, cancel := n.exec.WithTimeout(n.exec.Context(), commitTimeout)

@@ -101,6 +101,7 @@ type Client struct {
 	groups  *groups
 	keys    briefKeys
 
+	receipts  receipts
 	admission admission.Control
 
 	life  context.Context
@@ -151,6 +152,7 @@ func New(c Config) (*Client, error) {
 		}
 	}
 	client.life, client.end = context.WithCancel(context.Background())
+	client.startReceipts()
 	for _, n := range client.nodes {
 		client.tasks.Go(func() { client.keepConnected(n) })
 	}
@@ -160,6 +162,7 @@ func New(c Config) (*Client, error) {
 // Close closes all connections. Calls and watches end with [ErrClosed]; the outcome of a command that was sent is unknown. Close may be
 // called more than once, and returns nil.
 func (c *Client) Close() error {
+	c.receipts.flush()
 	c.end()
 	c.tasks.Wait()
 	c.http.CloseIdleConnections()

@@ -136,6 +136,7 @@ func (k *call) inSession(ctx context.Context) ([]byte, error) {
 		}
 		k.id = q.CommandID()
 		a, err := k.send(ctx, q)
+		k.noteAnswer(a)
 		switch {
 		case err == nil:
 			groups.done(s, q.Sequence)

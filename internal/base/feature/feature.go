@@ -145,4 +145,6 @@ const (
 	PackedCatalog Feature = 7
 	// The catalog does not take back a move that has reached its target meanwhile.
 	FinishedMoves Feature = 7
+	// Entries drop the answers that callers have received, and those of expired sessions in an idle group.
+	Receipts Feature = 7
 )

@@ -27,6 +27,9 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 	if q.Verb == callstream.List {
 		return n.list(ctx, q, rights)
 	}
+	if q.Verb == callstream.Receipts {
+		return n.takeReceipts(ctx, q, rights)
+	}
 	if a.Failure = n.accept(ctx, q, rights); a.Failure != nil {
 		return a
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/scrub"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/routing/detour"
+	"github.com/raftfleet/raftfleet/internal/routing/receipt"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -182,6 +183,12 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 		ask(g, func(grant engine.ReadGrant, err error) {
 			reply(answer(binary.LittleEndian.AppendUint64(nil, grant.Index), err))
 		})
+	case rpc.OpReceipts:
+		batch, err := receipt.Decode(b[1:])
+		if err != nil {
+			return rpc.ErrMalformedRequest
+		}
+		s.Router.TakeReceipts(batch, func() { reply(rpc.AnswerBody(nil)) })
 	case rpc.OpRelay:
 		s.Detours.Relay(b, s.Exec.Now(), reply)
 	default:

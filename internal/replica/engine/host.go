@@ -73,6 +73,8 @@ type HostConfig struct {
 	OnDirect func(*coordinator.Parked) bool
 	// OnRenewHold answers a request that protocol.Request.RenewsHold, for a hold that exists. It must not block.
 	OnRenewHold func(ident.GroupID, protocol.ID) protocol.Status
+	// PassReceipts gets the receipts of a group that another node leads. It must neither block nor keep ids.
+	PassReceipts func(leader ident.NodeID, g ident.GroupID, ids []group.CommandID)
 	// OnDiskFailure is called once if the node's log or store fails. The host has stopped all members, and the process
 	// should end.
 	OnDiskFailure func(error)

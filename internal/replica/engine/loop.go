@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/borrowed"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/cleanup"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
@@ -67,6 +68,7 @@ type eventLoop struct {
 	down           []ident.NodeID // the nodes that are silent
 	wakes, unloads liveness.Turns // see visit
 	parked         parked.Table
+	cleanups       cleanup.Table
 	followers      followers.Loop[member]
 	hand           int // position in members, see makeRoom
 
@@ -253,6 +255,7 @@ func (l *eventLoop) handle(in *inbox) {
 	l.mu.Unlock()
 	if in.tick {
 		l.tickAwake()
+		l.cleanUpDue()
 		l.visitDue()
 		l.followers.AskForCommits()
 		l.parked.Tick()
@@ -312,6 +315,9 @@ func (l *eventLoop) tickAwake() {
 		m.handover.Check(m.core, m.host.exec)
 		m.upkeep.proposeDue(m)
 		m.checksums.proposeChecksum(m)
+		if m.wantsCleanup() && l.cleanups.Find(m.spec.Group) == nil {
+			m.expectExpiry() // it may never fall asleep
+		}
 		l.touch(m)
 	}
 }

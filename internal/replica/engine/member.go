@@ -158,6 +158,7 @@ func (m *member) changed() {
 	}
 	m.host.Health.behind.Set(m.spec.Group, m.core.Behind(), m.host.Health.gone)
 	m.publish() // before the callers get their errors and look for the new leader
+	m.loop.passReceipts(m.spec.Group, m.info.Load().Leader)
 	if lost {
 		// The next leader may keep these entries or not: the outcome is unknown, and the session makes a retry safe.
 		m.inflight.FailAll(fmt.Errorf("group %q: %w", m.spec.Name, applier.ErrLeadershipLost))

@@ -31,6 +31,7 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 			after = min(after, 1)
 		}
 		m.stay.unloadIn(m, after)
+		m.expectExpiry()
 	}
 	if min(was, next) < liveness.Ticking || max(was, next) > liveness.Quiet {
 		l.weigh(m)

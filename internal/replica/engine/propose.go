@@ -345,7 +345,7 @@ func (m *member) proposeBatch(proposals []queue.Proposal, now int64) int {
 func (m *member) proposeEntry(
 	entry []byte, memory *bufpool.Buffer, first int, proposals []queue.Proposal, runs map[int]trial.ItemRun,
 ) error {
-	index, term, err := m.core.Propose(entry)
+	index, term, err := m.proposeWithReceipts(entry)
 	if err != nil {
 		memory.Release()
 		err = m.refusal(err)

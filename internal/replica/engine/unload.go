@@ -106,7 +106,8 @@ func (l *eventLoop) unload(m *member) {
 	// leaves it there, unless the start must load it.
 	saved, _ := m.core.SnapshotIndex()
 	// A large state needs no other snapshot if its log is short: to apply that again takes about as long as to load the state.
-	stored := m.applier.ReplaysQuickly(m.core) && (saved == m.core.LastIndex() || a.Snapshots.SnapshotSize() >= a.Config().SnapshotLeast)
+	large := a.Snapshots.SnapshotSize() >= a.Config().SnapshotLeast && !a.Snapshots.Bloated()
+	stored := m.applier.ReplaysQuickly(m.core) && (saved == m.core.LastIndex() || large)
 	mark := m.applier.MarkAt(m.core.LastIndex())
 	startLoads := mark.Index == 0 || m.recallsBehind()
 	full, tail := h.wal.Full(), false

@@ -255,6 +255,7 @@ func (c *commandCall) settle(route cache.Route, a *attempt) error {
 	}
 	if a.err == nil {
 		c.finish()
+		c.noteAnswer(route, a.result)
 		return nil
 	}
 	c.backoff.note(route, a.err)

@@ -27,6 +27,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
+	"github.com/raftfleet/raftfleet/internal/routing/receipt"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -81,6 +82,7 @@ type Router struct {
 	Role Role
 
 	sessions      sessions
+	receipts      receipt.Outbox
 	fresh         sync.Map // ident.GroupID → freshness
 	subscriptions subscriptions
 	awaited       awaitedGroups

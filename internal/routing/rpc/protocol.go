@@ -104,6 +104,7 @@ const (
 	OpNeeded                              // a NodeID: the redundancy that the fleet awaits from it
 	OpTable                               // router.TableRequest: a part of a snapshot of the catalog
 	OpRoutes                              // names: a router.Hint for those that have a group
+	OpReceipts                            // see receipt.Append
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -65,7 +65,9 @@ func (s *State) Apply(index uint64, entry []byte, to Consumer) error {
 	}
 	// A result counts only for the state that it was computed from. So it does not matter who proposes it, or when.
 	void := r.Evaluated && r.Base != s.Index
-	if !void {
+	if r.Cleanup {
+		s.sessions.EndIdle(r.Time)
+	} else if !void {
 		if err := s.beginEntry(index, &r, to); err != nil {
 			return err
 		}
@@ -78,6 +80,12 @@ func (s *State) Apply(index uint64, entry []byte, to Consumer) error {
 		}
 		if !more {
 			break
+		}
+		if it.Kind == protocol.ItemReceipts {
+			if err := s.applyReceipts(&it); err != nil {
+				return err
+			}
+			continue
 		}
 		if c.begin(s, index, i); void {
 			c.out.Refusal = protocol.ErrAgain

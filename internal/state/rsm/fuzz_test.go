@@ -42,6 +42,7 @@ func FuzzBatch(f *testing.F) {
 	seeds.Add("huge-length", []byte{batchVersion, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	seeds.Add("too-many-slots", append(bytes.Clone(head), 0, 1, 1, 0xff, 0xff, 0x0f, 0))
 	fuzzseeds.Keep(f, seeds)
+	f.Add(cleanupOf(7, protocol.Item{Session: 3, Sequence: 9}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := logentry.ReadBatch(b)
 		if err != nil {

@@ -342,6 +342,7 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 	if b, err = c.w.answerOf(m.command, b, err); err == nil {
 		c.session.Done(m.id)
 		c.w.acknowledge(m.command, b)
+		c.sendReceipt(m)
 		return
 	}
 	m.err = err
@@ -378,6 +379,18 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 		pause = 20*time.Millisecond + time.Duration(c.w.about(50*time.Millisecond))
 	}
 	c.again(m, max(pause, time.Millisecond))
+}
+
+// sendReceipt tells a node that the answer has arrived, whatever its size. One seed in four does that.
+func (c *client) sendReceipt(m *proposal) {
+	if c.w.plan.Seed%4 != 3 {
+		return
+	}
+	c.w.result.Counts["receipts"]++
+	c.call(m.g, c.target(), func(n *node, answer func(func())) {
+		n.host.Calls.Received(m.g.id, []group.CommandID{m.id}, func() {})
+		answer(func() {})
+	})
 }
 
 // query is one linearizable read with all its attempts.

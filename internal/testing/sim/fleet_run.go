@@ -12,6 +12,7 @@ import (
 type fleetRun struct {
 	beside    circumstances
 	freeSlots []*keySlot
+	onRequest func(body []byte) // nil unless a test watches the requests between nodes
 	// accountGoneBy is when the replicas of the last account that has ended must be deleted.
 	accountGoneBy int64
 

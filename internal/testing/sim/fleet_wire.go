@@ -161,6 +161,7 @@ func (t *fleetWire) CallAsync(to ident.NodeID, body []byte, deadline time.Time, 
 			return
 		}
 	}
+	f.noteRequest(body)
 	t.open++
 	if t.open > mostCalls {
 		f.violate(Bounded, "node %d has %d calls under way", t.n.id, t.open)

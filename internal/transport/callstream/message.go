@@ -58,6 +58,8 @@ const (
 	Cancel
 	// List asks for the names of groups of Options.Type, see group.Lister.
 	List
+	// Receipts says which results the client has received. Its Body is a message of package receipt.
+	Receipts
 )
 
 // Request is a message from a client.

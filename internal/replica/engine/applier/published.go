@@ -24,6 +24,7 @@ type published struct {
 	config          atomic.Pointer[group.Config]
 	reconfigured    atomic.Bool // since the state was restored
 	rules           atomic.Uint32
+	droppable       atomic.Int32 // see rsm.State.DroppableBytes
 	time            atomic.Int64
 	sealed          atomic.Uint64
 	kind            atomic.Pointer[Kind]          // nil until there is a state
@@ -74,9 +75,15 @@ func (p *published) publish(s *rsm.State) {
 	if was := p.kind.Load(); was == nil || *was != now {
 		p.kind.Store(sharedKinds.Of(now))
 	}
+	if bytes := int32(s.DroppableBytes()); bytes != p.droppable.Load() {
+		p.droppable.Store(bytes)
+	}
 	p.publishTimers(s)
 	p.publishLedger(s)
 }
+
+// DroppableBytes is rsm.State.DroppableBytes.
+func (p *published) DroppableBytes() int64 { return int64(p.droppable.Load()) }
 
 // IsNew reports whether a group with the given rules has applied no entry with a batch yet, or only under older rules and without a command.
 func (k *Kind) IsNew(rules uint8) bool { return k.Pristine && !feature.Behaviors.In(rules) }

@@ -84,6 +84,7 @@ func (a *Applier) restore(small *durable.SmallSnapshot) (err error) {
 	a.publishSettings(&a.state)
 	a.reconfigured.Store(false)
 	a.publish(&a.state)
+	a.Snapshots.savedDroppable.Store(a.droppable.Load())
 	a.beginCommands()
 	a.Snapshots.measure.calls = 0
 	a.Snapshots.measureState()

@@ -27,6 +27,7 @@ const (
 	evaluatedVersion = 3
 	rowsVersion      = 4
 	derivedVersion   = 5
+	cleanupVersion   = 6 // see AppendCleanup
 )
 
 const ownedItem = 0x80
@@ -91,6 +92,7 @@ type Batch struct {
 	Rest []byte // the items that were not read yet
 	Time int64
 
+	Cleanup     bool // see AppendCleanup
 	Evaluated   bool
 	Base        uint64
 	Change      []byte
@@ -103,18 +105,19 @@ func ReadBatch(b []byte) (Batch, error) {
 	if len(b) == 0 {
 		return Batch{}, ErrBadBatch
 	}
-	if b[0] < batchVersion || b[0] > derivedVersion {
-		return Batch{}, fmt.Errorf("%w: version %d, this program reads %d to %d", ErrBadBatch, b[0], batchVersion, derivedVersion)
+	if b[0] < batchVersion || b[0] > cleanupVersion {
+		return Batch{}, fmt.Errorf("%w: version %d, this program reads %d to %d", ErrBadBatch, b[0],
+			batchVersion, cleanupVersion)
 	}
 	r := binfmt.Reader{Rest: b[1:]}
-	batch := Batch{Time: r.Varint(), Evaluated: b[0] >= evaluatedVersion}
-	if batch.Evaluated {
+	batch := Batch{Time: r.Varint(), Cleanup: b[0] == cleanupVersion}
+	if batch.Evaluated = b[0] >= evaluatedVersion && !batch.Cleanup; batch.Evaluated {
 		batch.Base, batch.Change = r.Uvarint(), r.Next()
 	}
-	if b[0] >= rowsVersion {
+	if batch.Evaluated && b[0] >= rowsVersion {
 		batch.Rows = r.Next()
 	}
-	if b[0] >= derivedVersion {
+	if b[0] == derivedVersion {
 		batch.Derivations = r.Next()
 	}
 	if batch.Rest = r.Rest; r.Failed {
@@ -152,5 +155,8 @@ func (r *Batch) Next(it *protocol.Item) (bool, error) {
 	}
 	it.Slots = int(slots)
 	it.Body, r.Rest = b[:length:length], b[length:]
+	if !r.allows(it) {
+		return false, ErrBadBatch
+	}
 	return true, nil
 }

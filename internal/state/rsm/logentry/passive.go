@@ -18,7 +18,7 @@ type Passive struct {
 // ReadPassive looks at an entry without a state. It returns false if the entry is not Passive, or is malformed.
 func ReadPassive(entry []byte) (Passive, bool) {
 	batch, err := ReadBatch(entry)
-	if err != nil || !batch.Evaluated {
+	if err != nil || !batch.Evaluated && !batch.Cleanup {
 		return Passive{}, false
 	}
 	p := Passive{Time: batch.Time, FirstTimer: math.MaxInt64}
@@ -28,6 +28,7 @@ func ReadPassive(entry []byte) (Passive, bool) {
 		case !more:
 			return p, err == nil
 		case it.Kind == protocol.ItemCommand, it.Kind == protocol.ItemRegister: // an object only looks up the session of such a command
+		case it.Kind == protocol.ItemReceipts:
 		case it.Kind != protocol.ItemResult || !p.addResult(it.Body):
 			return Passive{}, false
 		}

@@ -49,7 +49,7 @@ func FuzzReadPassive(f *testing.F) {
 	f.Add(entryWithRequests(protocol.ItemResult, binfmt.AppendStrings([]byte{requestPut}, ledger.KeyFor(ledger.RecordKey, protocol.ID{}), "value")))
 	f.Fuzz(func(t *testing.T, entry []byte) {
 		if p, ok := ReadPassive(entry); ok {
-			if batch, err := ReadBatch(entry); err != nil || !batch.Evaluated || batch.Time != p.Time {
+			if batch, err := ReadBatch(entry); err != nil || batch.Evaluated == batch.Cleanup || batch.Time != p.Time {
 				t.Errorf("%x counts as %+v", entry, p)
 			}
 		}

@@ -27,6 +27,7 @@ const (
 	ItemBuild                      // body: see BuildItem
 	ItemRequest                    // body: see Terms.Item
 	ItemHoldTimers                 // body: see schedule.Unreadable.HoldTimersItem
+	ItemReceipts                   // body: see logentry.AppendReceipts
 	ItemKinds
 )
 

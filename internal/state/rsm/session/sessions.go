@@ -24,8 +24,8 @@ import (
 // again. Older commands are never applied again.
 //
 // A session is removed only when it has been idle for long, never to make room for another one: retries of its commands
-// would be refused. Answers take more memory, so they are dropped to make room. Their commands are refused when they
-// are retried.
+// would be refused. Answers take more memory, so they are dropped to make room, and when their callers have received
+// them. Their commands are refused when they are retried.
 //
 // An implicit session opens with its first command. So the table must tell a first command from a late copy of one whose
 // session has ended. It keeps one number for that, the horizon: the highest sequence of all sessions that have ended. Only a
@@ -133,6 +133,7 @@ type Sessions struct {
 
 	slots                      int // of all sessions
 	bytes, maxBytes            int // of all kept answers
+	largeBytes                 int // see LargeAnswerBytes
 	oldestAnswer, newestAnswer *slot
 }
 
@@ -318,6 +319,7 @@ func (t *Sessions) addSlot(s *session, sequence uint64) *slot {
 func (t *Sessions) keep(s *slot, answer []byte) {
 	s.answer = answer
 	t.bytes += len(answer)
+	t.largeBytes += largeSize(answer)
 	s.older = t.newestAnswer
 	if t.newestAnswer != nil {
 		t.newestAnswer.newer = s
@@ -336,6 +338,7 @@ func (t *Sessions) forget(s *slot) {
 		return
 	}
 	t.bytes -= len(s.answer)
+	t.largeBytes -= largeSize(s.answer)
 	if s.older != nil {
 		s.older.newer = s.newer
 	} else {
