@@ -63,7 +63,8 @@ func (c *Client) sendReceipts() {
 		if s == nil {
 			return
 		}
-		q := callstream.Request{Verb: callstream.Receipts, Timeout: attemptTimeout, Body: receipt.Append(nil, b.Receipts)}
+		body := receipt.Append(nil, b.Receipts)
+		q := callstream.Request{Verb: callstream.Receipts, Timeout: attemptTimeout, Body: body}
 		if answers, err := s.send(ctx, &q); err == nil {
 			waits = append(waits, func() { _, _ = s.await(ctx, answers, nil) })
 		}

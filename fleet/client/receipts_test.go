@@ -15,7 +15,7 @@ var (
 	paint   = group.Command(banners, "paint", func(_ *int, n int) (string, error) { return strings.Repeat("x", n), nil })
 )
 
-func TestHazard440_AnObjectDropsWhatAClientHasReceived(t *testing.T) {
+func TestHazard447_AnObjectDropsWhatAClientHasReceived(t *testing.T) {
 	const size, token = 8000, "token-of-the-painter"
 	f, ctx := start(t, 3, withToken("painter call:banner "+token), func(c *fleet.Config) {
 		c.Types = append(c.Types, banners)

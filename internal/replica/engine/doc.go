@@ -31,6 +31,7 @@
 //	progress   waiting until the members of a group have caught up
 //	queue      the proposals that wait for the next entry, and their order
 //	parked     direct transactions that wait for their participants
+//	cleanup    receipts that wait for an entry, and when stored answers expire
 //	erasure    the removal of deleted data from the node's files
 //	builds     what a group may do while its nodes run different builds
 //	handover   transfers of leadership, and to whom

@@ -19,7 +19,8 @@ const (
 	slots = 1 << 14
 )
 
-// An Outbox gathers receipts by the nodes that lead their groups. The zero value is empty, and any goroutine may use it.
+// An Outbox gathers receipts by the nodes that lead their groups. The zero value is empty.
+// Any goroutine may use it.
 type Outbox struct {
 	mu      sync.Mutex
 	waiting map[slot]addressed

@@ -40,7 +40,7 @@ func onBothKinds(t *testing.T, test func(t *testing.T, shop *shop, s *State, ent
 	}
 }
 
-func TestHazard440_AReceiptDropsOnlyItsOwnAnswer(t *testing.T) {
+func TestHazard447_AReceiptDropsOnlyItsOwnAnswer(t *testing.T) {
 	onBothKinds(t, func(t *testing.T, shop *shop, s *State, entry func(protocol.Item) []byte) {
 		first, other, next := shop.implicit(1, 1, 0), shop.implicit(2, 1, 0), shop.implicit(1, 2, 0)
 		apply(t, s, entry(first))
@@ -66,7 +66,7 @@ func TestHazard440_AReceiptDropsOnlyItsOwnAnswer(t *testing.T) {
 	})
 }
 
-func TestHazard440_ACleanupOnlyEndsSessions(t *testing.T) {
+func TestHazard447_ACleanupOnlyEndsSessions(t *testing.T) {
 	onBothKinds(t, func(t *testing.T, shop *shop, s *State, entry func(protocol.Item) []byte) {
 		it := shop.implicit(1, 1, 0)
 		it.Body = shop.item(1, wish{Timer: "ok"}).Body
@@ -77,7 +77,7 @@ func TestHazard440_ACleanupOnlyEndsSessions(t *testing.T) {
 		}
 		outs := apply(t, s, cleanupOf(someTime+int64(time.Hour)+1))
 		if len(outs) > 0 || s.Time != someTime || s.Timers.Len() != 1 || s.sessions.Len() > 0 {
-			t.Fatalf("outputs %+v, time %d, %d timers, %d sessions", outs, s.Time-someTime, s.Timers.Len(), s.sessions.Len())
+			t.Fatalf("%+v, time %d, %d timers, %d sessions", outs, s.Time-someTime, s.Timers.Len(), s.sessions.Len())
 		}
 		if late := apply(t, s, entry(it))[0]; late.Ran || !errors.Is(late.Refusal, group.ErrSessionExpired) {
 			t.Fatalf("a late copy gives %+v", late)

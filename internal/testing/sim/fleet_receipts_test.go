@@ -103,7 +103,8 @@ func (r *receiptRun) expectResults(when string, want int) {
 	r.operate(func(ctx context.Context, api *fleet.Node) {
 		s, err := api.GroupStatus(ctx, journalName)
 		if err != nil || s.SnapshotSize == 0 || int(s.SnapshotSize)/resultBytes != want {
-			r.t.Errorf("seed %d, %s: a snapshot of %d bytes, want %d results; %v", r.plan.Seed, when, s.SnapshotSize, want, err)
+			r.t.Errorf("seed %d, %s: a snapshot of %d bytes, want %d results; %v",
+				r.plan.Seed, when, s.SnapshotSize, want, err)
 		}
 	})
 }
@@ -118,7 +119,7 @@ func (r *receiptRun) lastWrite() (at time.Time) {
 	return at
 }
 
-func TestHazard440_ReceivedResultsGoWithoutAWrite(t *testing.T) {
+func TestHazard447_ReceivedResultsGoWithoutAWrite(t *testing.T) {
 	t.Parallel()
 	withJournal(t, 1, rig.Config{}, func(r *receiptRun) {
 		for place := range 3 {
@@ -141,7 +142,7 @@ func TestHazard440_ReceivedResultsGoWithoutAWrite(t *testing.T) {
 	})
 }
 
-func TestHazard440_ResultsOfDeadCallersExpireInAnUnloadedObject(t *testing.T) {
+func TestHazard447_ResultsOfDeadCallersExpireInAnUnloadedObject(t *testing.T) {
 	t.Parallel()
 	withJournal(t, 2, rig.Config{}, func(r *receiptRun) {
 		r.mustWrite(0)
@@ -151,7 +152,8 @@ func TestHazard440_ResultsOfDeadCallersExpireInAnUnloadedObject(t *testing.T) {
 			before := r.lastWrite()
 			r.nodes[place].crash()
 			r.awaitNodes()
-			if r.Wait(20 * time.Second); offset != 0 {
+			r.Wait(20 * time.Second)
+			if offset != 0 {
 				r.expectResults("before SessionTTL", 1)
 			}
 			r.Wait(journalTTL)
@@ -163,7 +165,7 @@ func TestHazard440_ResultsOfDeadCallersExpireInAnUnloadedObject(t *testing.T) {
 	})
 }
 
-func TestHazard440_ACommandIDCanBeUsedAgainAndAgain(t *testing.T) {
+func TestHazard447_ACommandIDCanBeUsedAgainAndAgain(t *testing.T) {
 	t.Parallel()
 	withJournal(t, 3, rig.Config{Network: rig.Network{RoundTrip: 20 * time.Millisecond}}, func(r *receiptRun) {
 		r.mustWrite(0)
@@ -223,8 +225,8 @@ func (r *receiptRun) sendCopies() (refused int) {
 	return refused
 }
 
-// TestHazard440_LateCopiesAreAppliedOnce has faults, leader changes, restarts, full disks, an upgrade and a restore.
-func TestHazard440_LateCopiesAreAppliedOnce(t *testing.T) {
+// TestHazard447_LateCopiesAreAppliedOnce has faults, leader changes, restarts, full disks, an upgrade and a restore.
+func TestHazard447_LateCopiesAreAppliedOnce(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(tuning.Runs(2, 40)) {
 		c := rig.Config{FillsDisks: true, Traffic: rig.Traffic{Release5: seed%2 == 1}}
@@ -261,7 +263,8 @@ func TestHazard440_LateCopiesAreAppliedOnce(t *testing.T) {
 			r.operate(func(ctx context.Context, api *fleet.Node) {
 				applied, err := r.read.Call(ctx, api, journalName)
 				lost := slices.ContainsFunc(answered, func(n int) bool { return !slices.Contains(applied, n) })
-				if once := slices.Compact(slices.Sorted(slices.Values(applied))); err != nil || lost || len(once) != len(applied) {
+				once := slices.Compact(slices.Sorted(slices.Values(applied)))
+				if err != nil || lost || len(once) != len(applied) {
 					t.Errorf("seed %d: applied %v, answered %v, %v", seed, applied, answered, err)
 				}
 			})

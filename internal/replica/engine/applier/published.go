@@ -17,14 +17,14 @@ import (
 // published is what the event loop and callers need to know of the state. The apply worker writes it, and any goroutine may read it.
 type published struct {
 	nextTimer       atomic.Int64 // when the first timer is due, 0 if there is none
-	timerCount      atomic.Int64
+	timerCount      atomic.Int32
+	droppable       atomic.Int32 // see rsm.State.DroppableBytes
 	trimDue         atomic.Int64
 	timerOperations atomic.Pointer[TimerOperations]
 	removeAfter     atomic.Int64
 	config          atomic.Pointer[group.Config]
 	reconfigured    atomic.Bool // since the state was restored
 	rules           atomic.Uint32
-	droppable       atomic.Int32 // see rsm.State.DroppableBytes
 	time            atomic.Int64
 	sealed          atomic.Uint64
 	kind            atomic.Pointer[Kind]          // nil until there is a state
@@ -126,7 +126,7 @@ func (p *published) publishTimers(s *rsm.State) {
 	next := s.NextDue()
 	p.nextTimer.Store(next)
 	p.trimDue.Store(s.Past().TrimDue())
-	p.timerCount.Store(max(int64(timers.Len()), min(next, 1))) // the upkeep of tables counts as a timer
+	p.timerCount.Store(int32(max(int64(timers.Len()), min(next, 1)))) // the upkeep of tables counts as a timer
 }
 
 // TimersWait reports whether some timers are held, or should be.
@@ -205,7 +205,7 @@ func (p *published) NextTimer() int64 { return p.nextTimer.Load() }
 func (p *published) TrimDue() int64 { return p.trimDue.Load() }
 
 // TimerCount returns the number of timers.
-func (p *published) TimerCount() int64 { return p.timerCount.Load() }
+func (p *published) TimerCount() int64 { return int64(p.timerCount.Load()) }
 
 // TimerOperations returns nil if there are no timers.
 func (p *published) TimerOperations() *TimerOperations { return p.timerOperations.Load() }

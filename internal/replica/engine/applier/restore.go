@@ -84,7 +84,7 @@ func (a *Applier) restore(small *durable.SmallSnapshot) (err error) {
 	a.publishSettings(&a.state)
 	a.reconfigured.Store(false)
 	a.publish(&a.state)
-	a.Snapshots.savedDroppable.Store(a.droppable.Load())
+	a.Snapshots.measure.savedDroppable.Store(a.droppable.Load())
 	a.beginCommands()
 	a.Snapshots.measure.calls = 0
 	a.Snapshots.measureState()
@@ -153,6 +153,8 @@ type stateMeasure struct {
 	bytes atomic.Int64 // 0 if only the program knows
 	log   int64        // Snapshots.logBytes at that time
 	calls uint32
+
+	savedDroppable atomic.Int32 // rsm.State.DroppableBytes of the last snapshot
 }
 
 // isDue reports whether the member is new, has its turn, or has logged much since the last measure.

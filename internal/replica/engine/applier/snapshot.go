@@ -32,7 +32,6 @@ type Snapshots struct {
 	snapshotAt      int64         // monotonic time at which the last snapshot began
 	snapshotSize    atomic.Int64  // of the last one
 	snapshotAgain   atomic.Int64  // monotonic time before which no snapshot is taken, because the last one failed
-	savedDroppable  atomic.Int32  // rsm.State.DroppableBytes of the last snapshot
 	snapshotting    atomic.Bool
 	snapshotRefused atomic.Bool   // because of snapshotting
 	wanted          []func(error) // callers of the engine's OpenState that wait for a snapshot
@@ -115,7 +114,7 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 	meta := consensus.SnapshotMeta{Index: sn.a.state.Index, Term: sn.a.term, Config: sn.a.membership.Clone(), ConfigIndex: sn.a.memberIndex}
 	mark, offer := sn.a.events.Resting(meta.Index)
 	logBytes := sn.resetLogBytes()
-	sn.savedDroppable.Store(sn.a.droppable.Load())
+	sn.measure.savedDroppable.Store(sn.a.droppable.Load())
 	save := func() durable.Written {
 		return sn.writeSnapshot(inPlace, func(w *snapshotWriter) error {
 			if len(head) > snaphead.MaxHeadBytes {
@@ -155,7 +154,7 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 
 // Bloated reports whether answers that have been dropped since make up much of the last snapshot.
 func (sn *Snapshots) Bloated() bool {
-	return 4*(int64(sn.savedDroppable.Load())-sn.a.DroppableBytes()) > sn.snapshotSize.Load()
+	return 4*(int64(sn.measure.savedDroppable.Load())-sn.a.DroppableBytes()) > sn.snapshotSize.Load()
 }
 
 // resetLogBytes begins to count the log toward the next snapshot, and returns the old count. It runs on the apply worker.

@@ -107,7 +107,8 @@ func (t *Table) Postpone(r *Record, until int64) { t.due.Move(r.ticket, until) }
 func (t *Table) Remove(r *Record) {
 	t.receipts -= len(r.receipts)
 	t.due.Remove(r.ticket)
-	if delete(t.groups, r.Group); len(t.groups) == 0 {
+	delete(t.groups, r.Group)
+	if len(t.groups) == 0 {
 		t.groups = nil // a map never shrinks
 	}
 }
