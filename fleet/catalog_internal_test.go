@@ -61,7 +61,8 @@ func TestALaggingCopyOfTheCatalogIsWaitedFor(t *testing.T) {
 	if err := second.router.AwaitCopy(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if settings := second.catalog.Load().Settings(); len(settings) != 3 {
+	settings := second.catalog.Load().Settings()
+	if settings["a"] != "set" || settings["b"] != "set" || settings["c"] != "set" {
 		t.Errorf("the copy lacks what was committed: %v", settings)
 	}
 }

@@ -17,10 +17,19 @@ type Part struct {
 // PlanPart is like [Input.Plan], but keeps at most twice limit groups in memory, and those with a Usage. With no more than limit groups, it returns the whole plan. With
 // more, it returns the limit most urgent changes, and balances the nodes by a sample of the other groups. Commit the targets and plan again until
 // nothing is omitted. A limit below 1 counts as 1.
+// With Policy.Partners, it may keep another limit groups.
 //
 // groups is read several times, and must yield the same groups in the order of their names each time. waits reports whether a change cannot begin
 // now. Such changes are omitted first, so that they never hide others.
 func PlanPart(nodes []Node, groups iter.Seq[Group], policy Policy, limit int, waits func(ident.GroupID, Kind) bool) Part {
+	return PlanSubset(nodes, groups, nil, policy, limit, waits)
+}
+
+// PlanSubset is [PlanPart] for only some of a fleet's groups. It takes the partners of the nodes from all, which counts
+// the whole fleet, and moves no group just to reduce their number. If all is nil, it is the same as PlanPart.
+func PlanSubset(
+	nodes []Node, groups iter.Seq[Group], all *Sharing, policy Policy, limit int, waits func(ident.GroupID, Kind) bool,
+) Part {
 	in := Input{Nodes: nodes, Policy: policy}
 	limit = max(limit, 1)
 	total := 0
@@ -31,12 +40,17 @@ func PlanPart(nodes []Node, groups iter.Seq[Group], policy Policy, limit int, wa
 		in.Groups = append(in.Groups, g)
 	}
 	if total <= limit {
-		return Part{Result: in.Plan()}
+		m := newModel(in)
+		m.enterSharing(all)
+		m.plan()
+		return Part{Result: Result{Targets: m.targets(), Problems: m.problems()}}
 	}
 	in.Groups = nil
 	s := selection{model: newModel(in), limit: limit, waits: waits, omitted: make(map[Kind]int)}
+	s.enterSharing(all)
 	s.count(groups)
 	s.setQuotas()
+	s.chooseSurplus()
 	var g group
 	for current := range groups {
 		s.change(&g, current)
@@ -56,7 +70,9 @@ type selection struct {
 	omitted map[Kind]int
 	pressed bool // a change is omitted that could begin now, and is more urgent than balance
 
-	heavy  []*group // all of them join the sample
+	surplus map[[2]*node]bool // partnerships that the plan should try to end
+
+	heavy  []*group // all of them join the sample, and so do the groups of surplus partnerships
 	sample []*group
 	every  uint64 // one of so many groups is in the sample
 	salt   node   // decides which. It depends on the loads, so the plan after some moves has another sample
@@ -88,6 +104,35 @@ func (s *selection) count(groups iter.Seq[Group]) {
 	s.every = uint64((total + s.limit - 1) / s.limit)
 }
 
+// chooseSurplus chooses the partnerships that the plan should try to end. It needs all their groups in memory, so they
+// may have at most limit groups together.
+func (s *selection) chooseSurplus() {
+	if !s.copysets || s.partial {
+		return
+	}
+	s.surplus = make(map[[2]*node]bool)
+	left := s.limit
+	for _, n := range slices.SortedStableFunc(slices.Values(s.nodes), func(a, b *node) int {
+		return b.partners.excess() - a.partners.excess()
+	}) {
+		if n.partners.excess() == 0 {
+			break
+		}
+		for _, p := range n.weakest(n.partners.excess() + separationTries - 1) {
+			if p.groups <= left && !s.surplus[[2]*node{p.node, n}] {
+				s.surplus[[2]*node{n, p.node}] = true
+				left -= p.groups
+			}
+		}
+	}
+}
+
+func (s *selection) inSurplus(g *group) bool {
+	return len(s.surplus) > 0 && slices.ContainsFunc(g.members, func(a *node) bool {
+		return slices.ContainsFunc(g.members, func(b *node) bool { return s.surplus[[2]*node{a, b}] })
+	})
+}
+
 // unlist empties the lists of groups that the nodes of g's members have. They had no other group.
 func (g *group) unlist() {
 	for _, n := range g.members {
@@ -99,8 +144,9 @@ func (g *group) unlist() {
 func (s *selection) change(g *group, current Group) {
 	*g = s.newGroup(current, g.members[:0])
 	s.addCurrent(g)
-	for _, n := range g.members {
+	for i, n := range g.members {
 		n.members.Have-- // it was counted before
+		n.countPartners(g.members[:i], -1)
 		n.countHome(g, -1)
 		n.charge(g, bytes, -1)
 	}
@@ -116,7 +162,7 @@ func (s *selection) change(g *group, current Group) {
 func (s *selection) sort(g *group) {
 	rank, changes := s.rank(g)
 	switch {
-	case !changes && !g.noQuorum && g.Usage != Usage{}:
+	case !changes && !g.noQuorum && (g.Usage != Usage{} || s.inSurplus(g)):
 		s.heavy = append(s.heavy, g.clone())
 		return
 	case !changes && !g.noQuorum && len(s.sample) < s.limit && g.score(&s.salt)>>8%s.every == 0:

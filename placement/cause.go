@@ -33,14 +33,20 @@ const (
 	Room                    // a disk was filling up; in urgency it follows Drain
 	Size                    // a node had too many bytes; it follows Spread
 	Traffic                 // a node had too many calls, and no other member could take the leadership; it follows Size
+	Copyset                 // a node had too many partners, see Policy.Partners; it follows Balance
 )
 
 // byUrgency has all kinds, the most urgent one first.
-var byUrgency = [...]Kind{0, Create, Repair, Damaged, Drain, Room, Resize, Relabel, Spread, Size, Traffic, Balance, Lead}
+var byUrgency = [...]Kind{
+	0, Create, Repair, Damaged, Drain, Room, Resize, Relabel, Spread, Size, Traffic, Balance, Copyset, Lead,
+}
 
 func (k Kind) order() int { return slices.Index(byUrgency[:], k) }
 
-var kindNames = [...]string{"", "create", "repair", "damaged", "drain", "resize", "labels", "spread", "balance", "lead", "room", "size", "load"}
+var kindNames = [...]string{
+	"", "create", "repair", "damaged", "drain", "resize", "labels", "spread", "balance", "lead", "room", "size", "load",
+	"copyset",
+}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

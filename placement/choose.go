@@ -17,6 +17,8 @@ const anyZone = math.MaxInt
 //     zone below that limit;
 //  2. in this zone a node with the required labels and with room, if possible below its quotas of bytes and members, almost empty nodes first;
 //  3. of several such nodes the one that rendezvous hashing ranks first for the group.
+//
+// With copysets, the second step also prefers the partners of the group's members, see copysetOrder.
 func (m *model) nextMember(g *group, maxInZone int) *node {
 	var best choice
 	for _, z := range m.zones {
@@ -31,12 +33,24 @@ func (m *model) nextMember(g *group, maxInZone int) *node {
 		for _, n := range z.active {
 			if !g.has(n) && g.class.has(n) {
 				if l := n.levelFor(g); l < exhausted {
-					m.consider(&best, g, n, order<<24|int(l)<<22|n.overload(g, bytes)<<10|n.members.fill()<<8|inZone)
+					suits := int64(order<<14 | int(l)<<12 | n.overload(g, bytes))
+					m.considerWide(&best, g, n, (suits<<copysetBits|m.fillOrder(g, n))<<8|int64(inZone))
 				}
 			}
 		}
 	}
 	return best.node
+}
+
+// fillOrder orders nodes that suit a new member equally well. The result is below 1<<copysetBits.
+func (m *model) fillOrder(g *group, n *node) int64 {
+	switch {
+	case !m.copysets:
+		return int64(n.members.fill())
+	case m.partial: // groups that are placed at the same time must not all choose the emptiest node
+		return int64(g.copysetOrder(n, n.members.fill()))
+	}
+	return int64(g.copysetOrder(n, int(64*n.members.Ratio())))
 }
 
 // nextLeader returns the node that should be the preferred leader of a group: the active member
@@ -63,11 +77,16 @@ func (m *model) nextLeader(g *group) *node {
 // choice is the best node so far, and its sort key: the lowest order wins.
 type choice struct {
 	node  *node
-	order int
+	order int64
 }
 
 // consider takes n if it comes before the best node so far.
 func (m *model) consider(best *choice, g *group, n *node, order int) {
+	m.considerWide(best, g, n, int64(order))
+}
+
+// considerWide is consider for an order that needs more than 32 bits.
+func (m *model) considerWide(best *choice, g *group, n *node, order int64) {
 	if best.node == nil || order < best.order || order == best.order && m.prefers(g, n, best.node) {
 		*best = choice{n, order}
 	}

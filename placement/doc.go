@@ -30,6 +30,9 @@
 // (room.go, make_way.go). If groups have a [Usage], steps 4 and 5 first even out bytes and calls (relieve.go), and
 // then the numbers as far as those allow.
 //
-// A plan made from the result of a plan changes nothing; with a Usage or a Disk, that may take a few
+// With [Policy.Partners], each step prefers nodes that already share groups (partners.go, route.go), and
+// step 4 ends partnerships of nodes that have too many (separate.go).
+//
+// A plan made from the result of a plan changes nothing; with a Usage, a Disk or partners, that may take a few
 // plans. So callers may commit any of the targets, in their order, and plan again.
 package placement

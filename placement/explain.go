@@ -25,6 +25,7 @@ const (
 	KeepsForNow                     // it lacks such labels, and keeps its member until a node that has them can take it
 	LacksRoom                       // its disk has too little room for a member
 	TooManyBytes                    // with a member it would be above its quota of bytes
+	NotPartner                      // with a member, it or another member's node would have too many partners
 )
 
 // Explanation says why a group is where it is, and where it should move.
@@ -109,6 +110,10 @@ func (m *model) verdict(g *group, n *node, c *Candidate) Verdict {
 			continue
 		}
 		switch isNew := !slices.Contains(g.Members, member.ID); {
+		case g.strain(member, n).cost > 0:
+			if verdict == ZoneFull {
+				verdict = NotPartner
+			}
 		case isNew && libraryPrefers(g, member, n):
 			return RanksLower
 		case gains(&member.members, &n.members):

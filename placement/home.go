@@ -38,11 +38,14 @@ func (m *model) balanceHomes() bool {
 			n.atHome.setQuota(float64(total)*n.weight()/weight, m.policy.tolerance(), memberSlack)
 		}
 	}
-	return m.even((*node).homeLoad, m.moveAtHome)
+	return m.even((*node).homeLoad, func(n *node, over bool) bool {
+		return m.copysets && m.moveAtHome(n, over, 0) || m.moveAtHome(n, over, maxStrain)
+	})
 }
 
 // moveAtHome moves members at home from n (over) or to it, until it is inside its bounds or none can move. It reports whether any did.
-func (m *model) moveAtHome(n *node, over bool) (moved bool) {
+// No move has a higher strain than most.
+func (m *model) moveAtHome(n *node, over bool, most int) (moved bool) {
 	if over && m.demands[bytes].lightMove {
 		return false // it has the members that made way elsewhere
 	}
@@ -56,7 +59,8 @@ func (m *model) moveAtHome(n *node, over bool) (moved bool) {
 			continue
 		}
 		for _, g := range slices.Clone(from.hosted) {
-			if g.home == n.zone && !g.InCooldown && !g.heavy(bytes) && helps() && m.mayEven(g, from, to) {
+			if g.home == n.zone && !g.InCooldown && !g.heavy(bytes) && helps() && m.mayEven(g, from, to) &&
+				g.strain(from, to).cost <= most {
 				g.move(from, to)
 				moved = true
 			}
@@ -79,7 +83,8 @@ func (m *model) startAtHome(g *group) {
 	leads := func(n *node) float64 { return float64(n.leaders.Have) / n.weight() }
 	best := present
 	for _, n := range g.home.active {
-		if leads(n) < leads(best) && m.mayMove(g, present, n) && n.overload(g, bytes) == 0 {
+		if leads(n) < leads(best) && m.mayMove(g, present, n) && n.overload(g, bytes) == 0 &&
+			g.strain(present, n).cost == 0 {
 			best = n
 		}
 	}

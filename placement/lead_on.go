@@ -32,13 +32,19 @@ func (m *model) attract(g *group) {
 		return
 	}
 	var from, to *node
+	least := 0 // strain
 	for _, n := range m.nodes {
 		if !n.getsMembers() || !leads[n.index] {
 			continue
 		}
 		for _, member := range g.members {
-			if member.getsMembers() && m.mayMove(g, member, n) && (to == nil || n.members.Ratio() < to.members.Ratio() || n == to && g.compareLoss(member, from) < 0) {
-				from, to = member, n
+			if !member.getsMembers() || !m.mayMove(g, member, n) {
+				continue
+			}
+			cost := g.strain(member, n).cost
+			if to == nil || cost < least || cost == least &&
+				(n.members.Ratio() < to.members.Ratio() || n == to && g.compareLoss(member, from) < 0) {
+				from, to, least = member, n, cost
 			}
 		}
 	}

@@ -24,6 +24,10 @@ type model struct {
 	demands [resources]demand
 	ways    int // attempts of makeWay
 
+	copysets bool // nodes should have few partners
+	partial  bool // the partners also come from groups that the model does not know
+	effort   int  // moves that were considered for the sake of copysets
+
 	leftOut   leadership // of the groups that are not in groups, see PlanPart
 	lost      []Problem  // groups without a quorum, see noteProblems
 	overLimit int        // groups with too many members in a zone, likewise
@@ -65,6 +69,8 @@ type node struct {
 	stored  float64 // like the extra of its bytes, but with the members that leave
 	// promised are the bytes of members that will come when others have left, see makeWay.
 	promised float64
+	partners partners
+	bundles  []bundle // see bundled; nil after a change
 }
 
 type group struct {
@@ -110,6 +116,7 @@ func newModel(in Input) *model {
 			n.zone.active = append(n.zone.active, n)
 		}
 	}
+	m.useCopysets()
 	m.classOf("", "", "")
 	groups, replicas := make([]group, len(in.Groups)), 0
 	for i := range in.Groups {
@@ -282,6 +289,7 @@ func (g *group) because(kind Kind) {
 func (g *group) has(n *node) bool { return slices.Contains(g.members, n) }
 
 func (g *group) add(n *node) {
+	n.countPartners(g.members, 1)
 	g.members = append(g.members, n)
 	n.hosted = append(n.hosted, g)
 	n.members.Have++
@@ -291,6 +299,7 @@ func (g *group) add(n *node) {
 
 func (g *group) remove(n *node) {
 	g.members = without(g.members, n)
+	n.countPartners(g.members, -1)
 	n.hosted = without(n.hosted, g)
 	n.members.Have--
 	n.countHome(g, -1)

@@ -10,6 +10,8 @@ type Census struct {
 	Leaders map[ident.NodeID]int // preferred leaders by node
 	// Extra is what the groups with a Usage need of each node beyond Policy.Typical. It may be nil.
 	Extra map[ident.NodeID]Usage
+	// Sharing says which nodes are partners. Only Policy.Partners needs it.
+	Sharing *Sharing
 }
 
 // Shape is what groups have in common that add the same to the quotas of nodes.
@@ -38,6 +40,7 @@ func Place(nodes []Node, census Census, g Group, policy Policy) (Target, bool) {
 		}
 		n.stored = extra.of(bytes)
 	}
+	m.enterSharing(census.Sharing)
 	m.setQuotas()
 	added := m.groups[0]
 	m.repair(added)

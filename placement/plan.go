@@ -54,6 +54,13 @@ type Policy struct {
 	TolerancePercent int
 	// Typical is the mean of the groups that have no Usage of their own.
 	Typical Usage
+	// Partners is the number of other nodes with which each node should share its groups. With few partners (copysets),
+	// few pairs of failed nodes cost a group its majority, see [Exposure]. The number is for groups of three replicas
+	// on a node with an average quota, and grows with both. Zones, labels, disks and balance come first. Groups move to
+	// reduce the number only if a node has over one and a half times as many partners, plus one.
+	//
+	// 0 means that any nodes may share groups. That is always so in a fleet of up to nine nodes.
+	Partners int
 }
 
 // Target is the new target of a group.
@@ -97,7 +104,10 @@ func (m *model) spreadAndBalance() {
 	for range maxRounds {
 		spread, relieved := m.spread(), m.relieve(bytes)
 		homes := m.balanceHomes()
-		if !m.balance() && !spread && !relieved && !homes {
+		routed := m.balanceAmongPartners()
+		balanced := m.balance()
+		separated := m.reducePartners()
+		if !spread && !relieved && !homes && !routed && !balanced && !separated {
 			break
 		}
 	}

@@ -122,6 +122,7 @@ func (m *model) setQuotas() {
 		n.members.setQuota(quotas[n.index], m.policy.tolerance(), memberSlack)
 	}
 	m.setShares(bytes)
+	m.setPartnerQuotas()
 }
 
 // zonesOf returns the zones with only those nodes that have the required labels of a class.

@@ -111,13 +111,20 @@ func (f *relief) takers(g *group, from *node) []*node {
 	})
 }
 
-// give moves a group to the node that has the lowest ratio with it, if that is at most ceiling.
+// give moves a group to the node that has the lowest ratio with it, if that is at most ceiling. With copysets, the
+// lowest strain comes before that.
 func (f *relief) give(g *group, from *node, ceiling float64) bool {
 	var best *node
+	lowest, least := 0., 0
 	for _, to := range f.takers(g, from) {
 		ratio := to.shares[f.resource].ratioWith(to.need(g, f.resource))
-		if ratio < ceiling || ratio == ceiling && (best == nil || f.prefers(g, to, best)) {
-			best, ceiling = to, ratio
+		if ratio > ceiling {
+			continue
+		}
+		cost := g.strain(from, to).cost
+		order := cmp.Or(cost-least, cmp.Compare(ratio, lowest))
+		if best == nil || order < 0 || order == 0 && f.prefers(g, to, best) {
+			best, lowest, least = to, ratio, cost
 		}
 	}
 	if best != nil {

@@ -156,7 +156,8 @@ func (m *model) roomFor(g *group, from *node, most level) *node {
 	var best choice
 	for _, to := range m.nodes {
 		if l := to.levelFor(g); to.getsMembers() && l <= most && m.suits(g, from, to) {
-			m.consider(&best, g, to, int(l)<<14|to.overload(g, bytes)<<2|to.members.fill())
+			order := int(l)<<12 | to.overload(g, bytes)
+			m.consider(&best, g, to, (order<<10|g.strain(from, to).cost)<<2|to.members.fill())
 		}
 	}
 	return best.node

@@ -14,6 +14,8 @@ type Skew struct {
 
 	BelowReplicas int // groups with fewer living members than replicas
 	TooFewZones   int // groups with living members in fewer zones than possible
+
+	Exposure Exposure
 }
 
 // NodeLoad is how a node is loaded.
@@ -46,9 +48,11 @@ func (in Input) Skew() Skew {
 // very many groups. Each comes with the number of groups that are like it except for ID and Name. This number must be 1 if it requires labels or has a Usage.
 // Those groups should come in the order of their names, like in a plan: if too few nodes have the labels, the quotas depend on it.
 func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
+	policy.Partners = 0 // only a plan needs the model to count them
 	m := newModel(Input{Nodes: nodes, Policy: policy})
 	s := Skew{Nodes: make([]NodeLoad, len(m.nodes))}
 	var leaders leadership
+	var sharing Sharing
 	var g group
 	for current, number := range groups {
 		g = m.newGroup(current, g.members[:0])
@@ -59,6 +63,7 @@ func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 			n.members.Have += number - 1
 		}
 		leaders.add(m, &g, number)
+		sharing.Add(g.Members, number)
 		living := 0
 		for _, id := range g.Members {
 			if n := m.byID[id]; n != nil {
@@ -81,6 +86,7 @@ func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 			s.TooFewZones += number
 		}
 	}
+	s.Exposure = sharing.Exposure(nodes)
 	m.setQuotas()
 	m.setLeaderQuotas(leaders)
 	m.setShares(calls)

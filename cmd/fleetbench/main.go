@@ -17,6 +17,7 @@
 //	fleetbench restarts   the longest call through other nodes during planned restarts
 //	fleetbench neighbors  what quiet groups notice of one that is hot, slow, large or without a leader
 //	fleetbench placement  how evenly groups are placed and how much moves, without processes
+//	fleetbench exposure   how many failures of two or three nodes hurt a group, without processes
 //	fleetbench churn      what clients notice while nodes join, drain, die and return, and how soon the fleet is balanced
 //	fleetbench rows       updates, reads and inserts of rows in tables, through package client
 //	fleetbench sql        fleetctl import and fleetctl sql, beside PostgreSQL
@@ -72,6 +73,7 @@ func newRoot() *cobra.Command {
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
 		newCompareCommand(), newSQLCommand(), newIndexesCommand(), newRestartsCommand(), newCatalogCommand(),
+		newExposureCommand(),
 	)
 	return root
 }

@@ -85,6 +85,7 @@ var causes = map[string]string{
 	"labels":  "members are on nodes without the labels that their groups need",
 	"spread":  "groups are in fewer zones than possible",
 	"balance": "nodes have too many members or too few",
+	"copyset": "nodes share groups with too many others",
 	"lead":    "another member should lead",
 }
 
@@ -146,6 +147,7 @@ func (a *app) printBalance(b view.Balance) error {
 	if held("cooldown") || len(b.Queue) == 0 && !b.CooldownUntil.IsZero() {
 		facts.add("first cooldown ends at", moment(b.CooldownUntil))
 	}
+	addExposure(facts, b.Exposure)
 	facts.add("planner", b.Planner)
 	facts.add("decided", moment(b.At))
 	a.printGrid(facts)

@@ -262,6 +262,7 @@ func (a *app) printBeforeAndAfter(before, after *view.Skew, maxLines int, allowe
 	}
 	fleet.add("groups with too few members", before.FewGroups, after.FewGroups)
 	fleet.add("groups in too few zones", before.FewZones, after.FewZones)
+	addExposure(fleet, before.Exposure, after.Exposure)
 	a.printGrid(fleet)
 	fmt.Fprintln(a.out)
 	zones := &grid{header: []string{"ZONE", "NODES", "NODES THEN", "MEMBERS", "MEMBERS THEN", "RATIO", "RATIO THEN"}}

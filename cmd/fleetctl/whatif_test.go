@@ -195,3 +195,17 @@ beware: 1 group would be in fewer zones
 		t.Errorf("%s", out)
 	}
 }
+
+func TestWhatIfComparesTheExposure(t *testing.T) {
+	var o view.Outcome
+	o.Before.Exposure = &view.Exposure{Percent: 67.3, MeanGroups: 90, MaxGroups: 120}
+	o.After.Exposure = &view.Exposure{Percent: 6.5, MeanGroups: 931, MaxGroups: 2000}
+	s := newStand(t)
+	s.node.Do(func(n *admintest.Node) { n.Balancing.Outcome = o })
+	out := strings.Join(strings.Fields(s.ok("balance", "whatif", "--remove", "a")), " ")
+	for _, want := range []string{"cost a majority 67.3% 6.5%", "stops 90 (max 120) 931 (max 2000)"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is missing: %s", want, out)
+		}
+	}
+}

@@ -14,6 +14,8 @@ type Skew struct {
 	// BytesMax and CallsMax are the same for bytes and calls. They are 0 unless groups are large, or hot.
 	BytesMax float64 `json:"bytes_max_ratio,omitempty"`
 	CallsMax float64 `json:"calls_max_ratio,omitempty"`
+	// Exposure is nil if a node of release 6 answers.
+	Exposure *Exposure `json:"exposure,omitempty"`
 
 	// Deprecated: use MemberMax.
 	MemberMaxOverShare float64 `json:"member_max_over_share" msgpack:"-"`

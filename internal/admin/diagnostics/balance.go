@@ -66,6 +66,7 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused 
 		}
 	}
 	v.Returned = ns.AllOf(r.Returned)
+	v.Exposure = viewExposure(c.Sharing().Exposure(planner.Nodes(c, in.NodeLimits, time.Time{})))
 	if r.Done > 0 && r.DoneWithin > 0 {
 		v.PerMinute = math.Round(float64(r.Done)/r.DoneWithin.Minutes()*10) / 10
 	}

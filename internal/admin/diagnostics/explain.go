@@ -155,6 +155,8 @@ func verdictText(of *catalog.Machine, c *placement.Candidate, t *placement.Targe
 		return fmt.Sprintf("zone %s has %s already, and this node is no emptier", c.Zone, count(c.InZone, "member"))
 	case placement.NotEmptier:
 		return fmt.Sprintf("it has %.0f %% of its quota of members: no emptier than the nodes that it could replace", 100*c.Members.Ratio())
+	case placement.NotPartner:
+		return "it shares no groups with some of the other members, and they have enough partners"
 	case placement.RanksLower:
 		return "it ranks lower than a node that gets a member"
 	case placement.Possible:

@@ -20,6 +20,7 @@ func (in *Inspector) skew(_ context.Context, c *catalog.Machine, about api.About
 
 func viewSkew(s placement.Skew, ns catalog.Names) view.Skew {
 	v := view.Skew{Nodes: []view.SkewNode{}, Zones: []view.SkewZone{}, FewGroups: s.BelowReplicas, FewZones: s.TooFewZones}
+	v.Exposure = viewExposure(s.Exposure)
 	for _, n := range s.Nodes {
 		bytes, calls := usageRatio(n.Usage.Bytes, n.UsageQuota.Bytes), usageRatio(n.Usage.Calls, n.UsageQuota.Calls)
 		if n.State == placement.Active {
@@ -37,6 +38,14 @@ func viewSkew(s placement.Skew, ns catalog.Names) view.Skew {
 			Quota: rounded(z.Members.Quota, 1000), Ratio: ratio(z.Members), Leaders: z.Leaders.Have})
 	}
 	return v
+}
+
+func viewExposure(e placement.Exposure) *view.Exposure {
+	return &view.Exposure{
+		Pairs: e.Pairs, FatalPairs: e.FatalPairs, Percent: rounded(100*float64(e.FatalPairs)/float64(max(e.Pairs, 1)), 100),
+		MeanGroups: rounded(e.MeanGroups, 10), MaxGroups: e.MaxGroups,
+		MeanPartners: rounded(e.MeanPartners, 10), MaxPartners: e.MaxPartners,
+	}
 }
 
 func rounded(v, parts float64) float64 { return math.Round(v*parts) / parts }

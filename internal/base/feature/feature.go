@@ -147,4 +147,6 @@ const (
 	FinishedMoves Feature = 7
 	// Entries drop the answers that callers have received, and those of expired sessions in an idle group.
 	Receipts Feature = 7
+	// Each node shares its groups with only a few others, by default in a new fleet.
+	Copysets Feature = 7
 )

@@ -246,11 +246,13 @@ type placer struct {
 }
 
 func (ctl *Groups) newPlacer(c *catalog.Machine) *placer {
-	return &placer{
+	p := &placer{
 		nodes: planner.Nodes(c, ctl.limits, ctl.Clock.Now()), hears: ctl.Peers.Hears, slow: ctl.Health.SlowOrStopping,
 		census: planner.Census(c), policy: planner.Policy(c, ctl.limits), names: catalog.NamesOf(c.Nodes()),
 		avoids: ctl.Health.Links().Avoids,
 	}
+	p.census.Sharing = planner.Sharing(c, p.policy)
+	return p
 }
 
 // sparing makes the placer leave out nodes that are short of memory.
@@ -306,6 +308,9 @@ func (p *placer) place(name, typeName string, replicas int, l catalog.Labels, ho
 	p.census.Groups[placement.Shape{Replicas: replicas, Require: l.Require}]++
 	for _, node := range t.Members {
 		p.census.Members[node]++
+	}
+	if p.census.Sharing != nil {
+		p.census.Sharing.Add(t.Members, 1)
 	}
 	if t.Leader != 0 {
 		t.Leader = p.firstLeader(t)

@@ -32,6 +32,7 @@ type Limits struct {
 	SnapshotsOut        int
 	TolerancePercent    int
 	MaxPerZone          int // 0: see placement.Policy
+	Partners            int // 0: any nodes may share groups
 	LargeKiB            int
 	HotCalls            int
 
@@ -72,7 +73,17 @@ func Policy(c *catalog.Machine, given Limits) placement.Policy {
 }
 
 func (l *Limits) policy(u *catalog.Usage) placement.Policy {
-	return placement.Policy{TolerancePercent: l.TolerancePercent, MaxPerZone: l.MaxPerZone, Typical: u.Typical}
+	return placement.Policy{
+		TolerancePercent: l.TolerancePercent, MaxPerZone: l.MaxPerZone, Partners: l.Partners, Typical: u.Typical,
+	}
+}
+
+// Sharing returns which nodes share groups, or nil if the policy does not need to know.
+func Sharing(c *catalog.Machine, policy placement.Policy) *placement.Sharing {
+	if policy.Partners == 0 {
+		return nil
+	}
+	return c.Sharing()
 }
 
 // limit describes one field of Limits, so that operators can read and set it.
@@ -104,8 +115,24 @@ var limits = []limit{
 	{name: "stuck_after", doc: "how long a move may make no progress before it is taken back", duration: func(l *Limits) *time.Duration { return &l.StuckAfter }, min: int64(time.Second), max: day},
 	{name: "tolerance_percent", doc: "how far a node may be from its quota of members or leaders", number: func(l *Limits) *int { return &l.TolerancePercent }, min: 1, max: 100},
 	{name: "max_per_zone", doc: "members of one group in one zone", number: func(l *Limits) *int { return &l.MaxPerZone }, max: 31, zero: "as even as the zones allow"},
+	{
+		name: PartnersLimit, doc: "nodes with which each node shares groups, in a fleet of more than nine",
+		number: func(l *Limits) *int { return &l.Partners }, max: 1000, zero: "any",
+	},
 	{name: "large_kib", doc: "from this size a group may be placed by its bytes", number: func(l *Limits) *int { return &l.LargeKiB }, min: 1, max: 1 << 30},
 	{name: "hot_calls", doc: "from so many calls a second a group's leader may be placed by its load", number: func(l *Limits) *int { return &l.HotCalls }, min: 1, max: 1 << 30},
+}
+
+// PartnersLimit is the name of the limit that needs feature.Copysets.
+const PartnersLimit = "partners"
+
+// withFleetDefaults returns the given limits with the defaults that the fleet got when it was created.
+func withFleetDefaults(settings map[string]string, given Limits) Limits {
+	partners, err := strconv.Atoi(settings[catalog.DefaultPartnersKey])
+	if err == nil {
+		given.Partners = partners
+	}
+	return given
 }
 
 // limitPrefix begins the keys of limits among the catalog's settings.
@@ -114,6 +141,7 @@ const limitPrefix = "limit."
 // FromSettings returns the given limits, changed by the settings. A value that this program cannot
 // read is skipped and returned as an error: a newer program may have set it.
 func FromSettings(settings map[string]string, given Limits) (Limits, error) {
+	given = withFleetDefaults(settings, given)
 	var errs []error
 	for i := range limits {
 		text, set := settings[limitPrefix+limits[i].name]
@@ -172,6 +200,7 @@ type LimitInfo struct {
 
 // List returns all limits in the order in which to show them.
 func List(settings map[string]string, given Limits) []LimitInfo {
+	given = withFleetDefaults(settings, given)
 	now, _ := FromSettings(settings, given)
 	out := make([]LimitInfo, len(limits))
 	for i := range limits {

@@ -194,6 +194,7 @@ func (d *decision) hold(g *catalog.Group, kind placement.Kind) Hold {
 		return HeldCooldown
 	case kind == placement.Lead && d.keepsLeader(g):
 		d.wakeAt(d.growsUntil)
+		d.report.cooldown(d.growsUntil)
 		return HeldCooldown
 	case !urgent(kind) && d.stableFrom.After(d.log):
 		d.wakeAtLog(d.stableFrom)

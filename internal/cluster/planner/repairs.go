@@ -41,7 +41,7 @@ func (d *decision) planRepairs(in placement.Input) *placement.Part {
 			}
 		}
 	}
-	plan := placement.PlanPart(nodes, groups, in.Policy, planned, d.waits)
+	plan := placement.PlanSubset(nodes, groups, Sharing(d.Catalog, in.Policy), in.Policy, planned, d.waits)
 	plan.Targets = slices.DeleteFunc(plan.Targets, func(t placement.Target) bool {
 		return t.Cause.Kind != placement.Repair || t.Cause.To == 0
 	})

@@ -179,8 +179,9 @@ func (d *decision) planOne(g placement.Group, dead func(ident.NodeID) bool) (pla
 			in.Nodes[i].State = placement.Dead
 		}
 	}
-	if targets := in.Plan().Targets; len(targets) > 0 {
-		return targets[0], true
+	plan := placement.PlanSubset(in.Nodes, slices.Values(in.Groups), Sharing(d.Catalog, in.Policy), in.Policy, 1, d.waits)
+	if len(plan.Targets) > 0 {
+		return plan.Targets[0], true
 	}
 	return placement.Target{}, false
 }

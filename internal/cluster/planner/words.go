@@ -51,6 +51,8 @@ func CauseText(c placement.Cause, ns catalog.Names) string {
 		return "the group can be in more zones: from " + from + " to " + to
 	case placement.Balance:
 		return "the nodes are unevenly loaded: from " + from + " to " + to
+	case placement.Copyset:
+		return "nodes share groups with too many others: from " + from + " to " + to
 	case placement.Room:
 		return "the disk of " + from + " fills up: " + to + " has room"
 	case placement.Size:

@@ -68,6 +68,7 @@ func (r *RegisterNode) check() error {
 }
 
 func (r *RegisterNode) apply(m *Machine, at moment) (func(*coder), error) {
+	m.setDefaults(r, at)
 	m.forgetStarts(r.Restored)
 	next := Node{ID: r.ID, State: placement.Joining, Since: at.time, DrainedAt: m.drainedAt(r.ID)}
 	if known, ok := m.nodes[r.ID]; ok {

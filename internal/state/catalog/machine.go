@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 // Machine is the catalog's state. Apply, AppliedUpTo and Restore must be called one at a time,
@@ -68,6 +69,7 @@ type tables struct {
 	unsettled   *btree.BTreeG[*Group]  // see Unsettled
 	names       *atomic.Pointer[Names] // a cache, see Names
 	census      census
+	sharing     placement.Sharing
 	shared      shared
 }
 
@@ -98,6 +100,7 @@ func (m *Machine) clear() {
 	m.unused, m.drains, m.histories, m.rewind = packed.New[*Spec](), nil, nil, Rewind{}
 	m.settings, m.hasHomes, m.inRows = make(map[string]string), false, false
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
+	m.sharing = placement.Sharing{}
 	m.unsettled, m.shared = btree.NewG(degree, func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}
 }
 
@@ -272,6 +275,7 @@ func (m *Machine) count(g *Group, by int) {
 	if m.census.count(g, by); g.Lingers() && g.Phase.named() {
 		add(m.lingering, g.Type, by)
 	}
+	m.sharing.Add(g.TargetNodes(), by)
 	for _, node := range g.hosts() {
 		add(m.hosted, node, by)
 	}

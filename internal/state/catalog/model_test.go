@@ -140,8 +140,10 @@ func write(t *rapid.T, m *Machine) []byte {
 func checkInvariants(t *rapid.T, m *Machine) {
 	hosted, members, counted := make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
 	var unsettled []*Group
+	var sharing placement.Sharing
 	for _, g := range m.AllGroups() {
 		counted.count(g, 1)
+		sharing.Add(g.TargetNodes(), 1)
 		for _, member := range g.Configured() {
 			members[member.Node]++
 		}
@@ -184,6 +186,9 @@ func checkInvariants(t *rapid.T, m *Machine) {
 	}
 	if census := m.Census(); !reflect.DeepEqual(census, placement.Census(counted)) {
 		t.Fatalf("the census is %+v, counted are %+v", census, counted)
+	}
+	if got, want := fmt.Sprint(m.Sharing()), fmt.Sprint(&sharing); got != want {
+		t.Fatalf("the nodes share %s, counted are %s", got, want)
 	}
 	groups := m.groups.count() + m.apart.Len()
 	ofType := 0

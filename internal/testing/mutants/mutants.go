@@ -100,6 +100,7 @@ func All() []Mutant {
 		togetherMutants, attemptMutants, directMutants, seriesMutants, operatorMutants, operatorIndexMutants, commandMutants,
 		modelMutants, tableModelMutants, editMutants, functionMutants, deployMutants, historyMutants, indexMutants,
 		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
+		copysetMutants,
 		fewLinksMutants, subscriberMutants, simulatedSubscriberMutants,
 		restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants)
 }

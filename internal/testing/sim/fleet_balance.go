@@ -43,6 +43,16 @@ var rules = []rule{
 	{name: "max_per_zone", most: 31, wrong: []string{"-1", "32"}},
 	{name: "large_kib", least: 1, most: 4, wrong: []string{"0", "1MiB"}},
 	{name: "hot_calls", least: 1, most: 4, wrong: []string{"0", "0.5"}},
+	{name: "partners", most: 3, wrong: []string{"-1", "1001"}, stays: true},
+}
+
+// anyRule draws a limit. The last one has an effect only in large fleets, which get it half of the time.
+func (f *fleetRun) anyRule() *rule {
+	last := len(rules) - 1
+	if f.plan.Size.Nodes > 9 && f.chance(50) {
+		return &rules[last]
+	}
+	return &rules[f.random.IntN(last)]
 }
 
 // wish is a setting that an operator has asked for.
@@ -139,7 +149,7 @@ func (f *fleetRun) setLimits(m *machine) {
 	values := make(map[string]string)
 	var wished []wish
 	for range 1 + f.random.IntN(3) {
-		r := &rules[f.random.IntN(len(rules))]
+		r := f.anyRule()
 		if _, twice := values[r.name]; twice {
 			continue
 		}
@@ -181,10 +191,10 @@ func (f *fleetRun) allowOneMove() {
 func (f *fleetRun) setWrongLimits(m *machine) {
 	values := make(map[string]string)
 	for range f.random.IntN(3) {
-		r := &rules[f.random.IntN(len(rules))]
+		r := f.anyRule()
 		values[r.name] = f.unique(r)
 	}
-	wrong := &rules[f.random.IntN(len(rules))]
+	wrong := f.anyRule()
 	switch f.random.IntN(4) {
 	case 0:
 		values[pick(f.random, "nonsense", "", "pause", "Moves", "limit.moves")] = "1"
