@@ -174,12 +174,14 @@ func (n *Node) openAdmin() error {
 	return nil
 }
 
-// advertiseAdmin announces the address of the admin API.
-func (n *Node) advertiseAdmin() error {
-	if n.cfg.Admin == "" {
+// advertiseAdmin announces the address of the admin API. Without Config.Admin, that is addr, which may be empty.
+func (n *Node) advertiseAdmin(addr string) error {
+	if n.cfg.Admin != "" {
+		addr = machine.Reachable(n.admin.Addr(), n.gossipHost())
+	}
+	if addr == "" {
 		return nil
 	}
-	addr := machine.Reachable(n.admin.Addr(), n.gossipHost())
 	return n.peers.Gossip.UpdateMeta(func(m *gossip.Meta) { m.Admin = addr })
 }
 

@@ -113,8 +113,9 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.bootstrap = &bootstrap.Bootstrap{
 		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, Founders: cfg.Founders, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
 		Rand: n.rand, NewID: parts.ID, Log: n.log, Exec: n.exec, Store: n.store, Wal: n.wal, Peers: n.peers, Catalog: n.catalog, Events: n.events,
-		Advertise: func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin()) }, ExplainUnreached: n.inspector.ExplainUnreached,
-		Voter: bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet,
+		Advertise:        func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin(parts.AdminAddr)) },
+		ExplainUnreached: n.inspector.ExplainUnreached,
+		Voter:            bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet,
 		FleetName: cfg.FleetName, Feed: n.feed, Holders: cmp.Or(parts.Holders, feed.MaxHolders),
 	}
 	if err := n.bootstrap.OpenName(); err != nil {
@@ -140,7 +141,8 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	if err := n.openGossip(parts.Gossip); err != nil {
 		return nil, err
 	}
-	if err := n.advertiseAdmin(); err != nil {
+	err = n.advertiseAdmin(parts.AdminAddr)
+	if err != nil {
 		return nil, err
 	}
 	n.server.Start()

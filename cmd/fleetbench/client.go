@@ -27,7 +27,7 @@ const mostNames = 200_000
 func (c *child) Drive(o DriveArgs, r *Report) error {
 	caller := group.Caller(c.node)
 	if o.Load.Via == "client" {
-		remote, err := client.New(client.Config{Addresses: o.Admins})
+		remote, err := client.New(client.Config{Addresses: o.Admins, Direct: true})
 		if err != nil {
 			return err
 		}

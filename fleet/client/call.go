@@ -96,6 +96,9 @@ func (k *call) run(ctx context.Context, do func(context.Context) ([]byte, error)
 	}
 	k.stop = deadline.Add(-min(deadline.Sub(now)/10, reportTime))
 	k.entry, k.leader = k.client.groups.use(k.request.Name)
+	if k.leader == 0 && k.request.Name != "" {
+		k.client.missRoute()
+	}
 	result, err := do(ctx)
 	k.client.groups.leave(k.entry, k.leader)
 	if err != nil {

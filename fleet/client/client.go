@@ -58,8 +58,8 @@ var (
 type Config struct {
 	// Addresses are those of the admin API of nodes of one fleet: host, host:port, or a URL with http or https. The default port is 7900.
 	// The URL of a proxy can have a path prefix, and then the default port is that of its scheme. The proxy must pass HTTP/2 or TCP through.
-	// The client keeps a connection to each, and to no others. Give at least two, so that it can fail over. A call takes one hop less if the
-	// group's leader is among them.
+	// The client keeps a connection to each, and without Direct to no others. Give at least two, so that it can fail
+	// over. A call takes one hop less if the group's leader is among them.
 	//
 	// If machines are replaced, give DNS names or a load balancer. A name is resolved for each new connection, and may
 	// stand for several nodes. While the node behind an address is not ready, the client keeps looking there for one that
@@ -86,6 +86,21 @@ type Config struct {
 	CachedGroups int
 	// Dial opens the connections, for example through a proxy or a tunnel. It must end with ctx. Default: TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	// Direct lets the client learn the fleet's nodes and the leaders of its groups, and connect to the admin addresses
+	// that the nodes announce. Most calls, even the first to a group, then take one round trip to the leader. The
+	// client also keeps working after all nodes in Addresses were replaced. If it cannot reach a leader, for example
+	// behind a proxy, another node forwards the call.
+	//
+	// A learned address gets the token only after the expected node has identified itself there. If one of Addresses
+	// uses TLS, all learned ones do, and their certificates are verified in the same way.
+	//
+	// The client stays with the first fleet that it reaches. After a backup was restored into a new fleet, create a new
+	// client.
+	Direct bool
+	// MaxLearnedNodes limits the connections that Direct adds to those of Addresses. Nodes in Zone come first. There is
+	// one more connection while the client moves to a better node. Default 64.
+	MaxLearnedNodes int
 }
 
 // A Client sends calls to the nodes of a fleet. It is safe for concurrent use. A process needs only one: concurrent calls share
@@ -95,11 +110,16 @@ type Client struct {
 	zone    string
 	timeout time.Duration
 	http    *http.Transport
-	nodes   []*node
+	nodes   []*node       // of Config.Addresses
 	turn    atomic.Uint32 // spreads calls whose leader is not known
 	changed signal        // a node was connected or lost, or its readiness has changed
 	groups  *groups
 	keys    briefKeys
+
+	usable atomic.Pointer[[]*node] // nodes, and then the learned ones that calls may use
+	direct bool
+	fleet  atomic.Uint64 // see fleetID
+	missed chan struct{} // see missRoute
 
 	receipts  receipts
 	admission admission.Control
@@ -124,6 +144,9 @@ func New(c Config) (*Client, error) {
 		return nil, fmt.Errorf("client: Config.CallTimeout is %s: give a positive duration, or 0 for the default", c.CallTimeout)
 	case c.CachedGroups < 0:
 		return nil, fmt.Errorf("client: Config.CachedGroups is %d: give a positive number, or 0 for the default", c.CachedGroups)
+	case c.MaxLearnedNodes < 0:
+		return nil, fmt.Errorf("client: Config.MaxLearnedNodes is %d: give a positive number, or 0 for the default",
+			c.MaxLearnedNodes)
 	}
 	if c.Dial == nil {
 		c.Dial = dialTCP
@@ -135,7 +158,7 @@ func New(c Config) (*Client, error) {
 	}
 	client := &Client{
 		token: token, zone: c.Zone, timeout: cmp.Or(c.CallTimeout, 10*time.Second), groups: newGroups(cmp.Or(c.CachedGroups, 100_000)),
-		// A Transport follows no redirects and uses no proxy, so only the given addresses see the token.
+		// A Transport follows no redirects and uses no proxy, so only the chosen addresses see the token.
 		http: &http.Transport{
 			DialContext: dial, TLSHandshakeTimeout: connectTimeout,
 			TLSClientConfig: c.TLS.Clone(), ForceAttemptHTTP2: true, DisableCompression: true, WriteBufferSize: 40 << 10, ReadBufferSize: 40 << 10,
@@ -152,6 +175,12 @@ func New(c Config) (*Client, error) {
 		}
 	}
 	client.life, client.end = context.WithCancel(context.Background())
+	client.usable.Store(&client.nodes)
+	if client.direct = c.Direct; c.Direct {
+		client.missed = make(chan struct{}, 1)
+		client.tasks.Go(newDiscovery(client, cmp.Or(c.MaxLearnedNodes, 64)).run)
+		client.tasks.Go(client.readRoutes)
+	}
 	client.startReceipts()
 	for _, n := range client.nodes {
 		client.tasks.Go(func() { client.keepConnected(n) })

@@ -49,3 +49,21 @@ func (c *Client) AwaitReadyNodes() {
 		}
 	}
 }
+
+// ReadyNodes returns to how many ready nodes the client can send calls now.
+func (c *Client) ReadyNodes() (count int) {
+	for _, n := range *c.usable.Load() {
+		if s := n.stream.Load(); s != nil && s.beat.Load().Ready {
+			count++
+		}
+	}
+	return count
+}
+
+// HasSession reports whether a command for a name needs no request for a session.
+func (c *Client) HasSession(name string) bool {
+	c.groups.mu.Lock()
+	defer c.groups.mu.Unlock()
+	e := c.groups.byName[name]
+	return e != nil && e.session != nil
+}

@@ -14,11 +14,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
-// node is one of the client's addresses.
+// node is one of the client's addresses, given or learned.
 type node struct {
-	url    string
-	stream atomic.Pointer[stream] // nil while there is none
-	failed atomic.Pointer[error]  // why the last one has ended or did not begin
+	learned ident.NodeID // the node that has announced the address; 0 for one of Config.Addresses
+	url     string
+	stream  atomic.Pointer[stream] // nil while there is none
+	failed  atomic.Pointer[error]  // why the last one has ended or did not begin
 }
 
 // keepConnected opens one stream after another, until the client is closed.
@@ -45,18 +46,23 @@ func (c *Client) choose(zone string, leader ident.NodeID, last *node) (best *str
 		return nil, ErrClosed
 	}
 	var member *stream // of a fleet
-	highest, first := -1, int(c.turn.Add(1)%uint32(len(c.nodes)))
-	for i := range c.nodes {
-		s := c.nodes[(first+i)%len(c.nodes)].stream.Load()
+	nodes := *c.usable.Load()
+	highest, first := -1, int(c.turn.Add(1)%uint32(len(nodes)))
+	for i := range nodes {
+		s := nodes[(first+i)%len(nodes)].stream.Load()
 		if s == nil {
 			continue
 		}
 		beat, rank := s.beat.Load(), 0
-		if beat.Fleet != 0 {
+		foreign := c.isForeign(beat)
+		if beat.Fleet != 0 && (!foreign || s.node.failed.Load() == nil) { // else the address has changed hands
 			if member != nil && member.beat.Load().Fleet != beat.Fleet {
 				return nil, fmt.Errorf("%s and %s belong to different fleets: correct Config.Addresses: %w", member.node.url, s.node.url, group.ErrInvalidArgument)
 			}
 			member = s
+		}
+		if foreign {
+			continue
 		}
 		if s.node != last {
 			rank += 8
@@ -77,17 +83,17 @@ func (c *Client) choose(zone string, leader ident.NodeID, last *node) (best *str
 	if best != nil {
 		return best, nil
 	}
-	for _, n := range c.nodes {
+	for _, n := range nodes {
 		if failed := n.failed.Load(); failed == nil || !isRefusal(*failed) {
 			return nil, nil
 		}
 	}
-	return nil, c.refused()
+	return nil, c.refused(nodes)
 }
 
 // refused returns the error for when each address has refused the client.
-func (c *Client) refused() error {
-	for _, n := range c.nodes {
+func (c *Client) refused(nodes []*node) error {
+	for _, n := range nodes {
 		if !errors.Is(*n.failed.Load(), ErrForbidden) {
 			return c.unreachable()
 		}
@@ -126,8 +132,10 @@ func (c *Client) awaitStream(ctx context.Context, zone string, leader ident.Node
 func (c *Client) unreachable() error {
 	err := ErrUnreachable
 	var silent []string
-	for _, n := range c.nodes {
-		if failed := n.failed.Load(); failed != nil {
+	for _, n := range *c.usable.Load() {
+		if s := n.stream.Load(); s != nil && c.isForeign(s.beat.Load()) {
+			err = fmt.Errorf("%w; %s: %w", err, n.url, errOtherFleet)
+		} else if failed := n.failed.Load(); failed != nil {
 			err = fmt.Errorf("%w; %s: %w", err, n.url, *failed)
 		} else {
 			silent = append(silent, n.url)

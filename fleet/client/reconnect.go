@@ -33,7 +33,7 @@ func (c *Client) useAddress(n *node) error {
 	case <-s.ctx.Done():
 	}
 	for sleep(s.ctx, recheckEvery) == nil {
-		if s.beat.Load().Ready {
+		if beat := s.beat.Load(); beat.Ready && !c.isForeign(beat) {
 			continue
 		}
 		if next := c.findReplacement(s); next != nil {
@@ -57,7 +57,8 @@ func (c *Client) findReplacement(s *stream) *stream {
 	select {
 	case <-next.greeted:
 		old, found := s.beat.Load(), next.beat.Load()
-		if found.Ready && found.Node != old.Node && (old.Fleet == 0 || old.Fleet == found.Fleet) {
+		sameFleet := old.Fleet == 0 || old.Fleet == found.Fleet || c.isForeign(old)
+		if found.Ready && found.Node != old.Node && sameFleet && !c.isForeign(found) {
 			return next
 		}
 	case <-next.ctx.Done():

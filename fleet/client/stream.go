@@ -81,10 +81,14 @@ func (c *Client) post(s *stream) (io.ReadCloser, error) {
 	r.Close = true // otherwise a server of HTTP/1 waits for the end of the body before it sends a refusal
 	r.Header.Set("Content-Type", callstream.ContentType)
 	r.Header.Set("Raftfleet-Admin", "client")
+	transport, err := c.transportFor(s, r)
+	if err != nil {
+		return nil, err
+	}
 	if c.token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	response, err := c.http.RoundTrip(r)
+	response, err := transport.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
@@ -163,14 +167,20 @@ func (c *Client) receive(s *stream, body io.Reader) error {
 			return errors.New("the node has closed the connection")
 		case err != nil:
 			return err
-		case a.Count != 0:
+		case a.Beat != nil:
+			c.meet(a.Beat)
+		}
+		foreign := c.isForeign(a.Beat)
+		if a.Count != 0 && !foreign {
 			c.groups.setClock(a.Count)
 		}
 		if a.Beat == nil {
 			s.deliver(a)
 			continue
 		}
-		c.keys.hasSlots.Store(a.Beat.KeySlots) // another fleet may have taken over the addresses
+		if !foreign {
+			c.keys.hasSlots.Store(a.Beat.KeySlots) // another fleet may have taken over the addresses
+		}
 		if former := s.beat.Swap(a.Beat); former == nil {
 			close(s.greeted)
 		} else if *former != *a.Beat {

@@ -139,6 +139,7 @@ type health struct {
 }
 
 func (s *Server) live(w http.ResponseWriter, r *http.Request) error {
+	s.prove(w, r)
 	return answerHealth(w, s.node.Live(), "restart the process")
 }
 

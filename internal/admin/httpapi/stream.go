@@ -200,7 +200,8 @@ func (t *callStream) user(group string) quota.User {
 
 // admit returns the memory of a request. If there is none, or the token has used up its rate, it refuses the request and returns false.
 func (t *callStream) admit(q *callstream.Request) (bytes quota.Claim, ok bool) {
-	if err := t.server.pace(t.who, t.user(q.Name).Group, q.Verb == callstream.Open); err != nil {
+	err := t.server.pace(t.who, t.user(q.Name).Group, q.Prepares())
+	if err != nil {
 		t.refuse(q, err.Error(), q.Proposed) // the caller must slow down, but only another attempt tells the outcome of an earlier one
 		return bytes, false
 	}

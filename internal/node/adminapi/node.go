@@ -27,6 +27,8 @@ type Node struct {
 	Name       string
 	GroupTypes map[string]group.Type // by name
 	Reads      api.Answers
+
+	nodeList nodeList
 }
 
 var _ interface {

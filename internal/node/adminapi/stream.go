@@ -24,8 +24,13 @@ import (
 
 // Answer implements httpapi.StreamNode.
 func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi.Rights) (a callstream.Answer) {
-	if q.Verb == callstream.List {
+	switch q.Verb {
+	case callstream.List:
 		return n.list(ctx, q, rights)
+	case callstream.ListNodes:
+		return n.listNodes(q)
+	case callstream.ListRoutes:
+		return n.listRoutes(ctx, q, rights)
 	}
 	if q.Verb == callstream.Receipts {
 		return n.takeReceipts(ctx, q, rights)
@@ -62,6 +67,8 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 	a.SpellOut(q)
 	if route, ok := n.Router().Table.Get(q.Name); ok {
 		a.Leader = route.Leader
+	} else if err == nil || a.Failure != nil && a.Failure.Machine {
+		a.Leader = n.Router().LikelyLeader(q.Name)
 	}
 	return a
 }

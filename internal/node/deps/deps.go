@@ -47,6 +47,8 @@ type Node struct {
 	Rows func(defaults rowstore.Options) rowstore.Options
 	// Admin is optional. It gets the admin API of a node with a Registerer, to serve it on a network of its own.
 	Admin func(http.Handler)
+	// AdminAddr is optional. It is the address on that network, which the node announces.
+	AdminAddr string
 	// Scanner is optional. It gets what scans the fleet, which programs reach only through the admin API.
 	Scanner func(*scan.Scanner)
 	// Undoer is optional. It likewise gets what rewinds objects.

@@ -53,6 +53,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return rpc.Handle(body, rpc.With(ctx, s.Router.ServeTable))
 	case rpc.OpRoutes:
 		return rpc.Handle(body, rpc.Infallible(s.Router.ServeRoutes))
+	case rpc.OpRoutePage:
+		return rpc.Handle(body, rpc.With(ctx, s.Router.ServeRoutePage))
 	case rpc.OpFind:
 		return rpc.Handle(body, rpc.Infallible(s.Router.ServeFind))
 	case rpc.OpNeeded:

@@ -105,6 +105,7 @@ const (
 	OpTable                               // router.TableRequest: a part of a snapshot of the catalog
 	OpRoutes                              // names: a router.Hint for those that have a group
 	OpReceipts                            // see receipt.Append
+	OpRoutePage                           // router.PageRequest: the routes that a client reads ahead
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

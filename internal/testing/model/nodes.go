@@ -90,7 +90,11 @@ func (s *nodes) start(app *App) (err error) {
 		return s.network.Dial(ctx, memnet.Callers, addr)
 	}
 	s.http = &http.Client{Transport: &http.Transport{DialContext: dial}}
-	if s.client, err = client.New(client.Config{Addresses: s.admins, Dial: dial}); err != nil {
+	config := client.Config{Addresses: s.admins, Dial: dial}
+	if !s.json && s.seed%2 == 1 { // the client must find the other nodes, and sometimes has no room for all
+		config.Addresses, config.Direct, config.MaxLearnedNodes = s.admins[:1], true, int(s.seed/2%2)
+	}
+	if s.client, err = client.New(config); err != nil {
 		return err
 	}
 	s.ends = append(s.ends, s.client.Close)
@@ -107,6 +111,7 @@ func (s *nodes) startNode(i int, app *App) error {
 	if i > 0 {
 		c.Join = []string{s.all[0].GossipAddr()}
 	}
+	admin := s.network.ListenAdmin(i)
 	n, err := fleet.OpenWith(s.ctx, c, deps.Node{
 		Exec: scheduler.System, Rand: rand.IntN, ID: func() uint64 { return rand.Uint64() | 1 },
 		Storage: func() (store.Store, *wal.Log, error) {
@@ -125,10 +130,11 @@ func (s *nodes) startNode(i int, app *App) error {
 			c.Loops = 1
 			return engine.NewHost(c)
 		},
-		Gossip:  s.network.Gossip(i),
-		Scanner: func(own *scan.Scanner) { s.scanners = append(s.scanners, own) },
+		Gossip:    s.network.Gossip(i),
+		Scanner:   func(own *scan.Scanner) { s.scanners = append(s.scanners, own) },
+		AdminAddr: admin.Addr().String(),
 		Admin: func(h http.Handler) {
-			l, server := s.network.ListenAdmin(i), &http.Server{Handler: h}
+			l, server := admin, &http.Server{Handler: h}
 			s.admins, s.ends = append(s.admins, l.Addr().String()), append(s.ends, server.Close)
 			s.background.Go(func() { _ = server.Serve(l) }) // it ends with an error when it is closed
 		},

@@ -102,7 +102,7 @@ func All() []Mutant {
 		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
 		copysetMutants,
 		fewLinksMutants, subscriberMutants, simulatedSubscriberMutants,
-		restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants)
+		restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants, clientMutants)
 }
 
 // Find returns the mutant of that name.

@@ -72,15 +72,16 @@ func (c *coder) text(v *string) {
 	*v = string(b)
 }
 
-func (c *coder) texts(v *[]string, limit uint64) {
+// list codes at most limit items.
+func list[T any](c *coder, v *[]T, limit uint64, item func(*T)) {
 	n := uint64(len(*v))
 	if number(c, &n); c.reads && n > limit {
 		c.malformed = true
 	} else if c.reads && n > 0 {
-		*v = make([]string, n)
+		*v = make([]T, n)
 	}
 	for i := range *v {
-		c.text(&(*v)[i])
+		item(&(*v)[i])
 	}
 }
 

@@ -60,6 +60,10 @@ const (
 	List
 	// Receipts says which results the client has received. Its Body is a message of package receipt.
 	Receipts
+	// ListNodes asks for a Directory with the fleet's nodes. Send it only to a node whose Beat has Nodes.
+	ListNodes
+	// ListRoutes likewise asks for a Directory with the routes of the names after Filter.After. It needs a Token.
+	ListRoutes
 )
 
 // Request is a message from a client.
@@ -97,6 +101,11 @@ type Request struct {
 // NeedsLeader reports whether the request is a call that only the leader of its group answers.
 func (q *Request) NeedsLeader() bool {
 	return q.Verb == Command || q.Verb == SessionCommand || q.Verb == Query && q.Options.Read != calloption.Stale && q.Options.Read != calloption.Local
+}
+
+// Prepares reports whether the request only prepares calls, and so does not count as one toward the rate of a token.
+func (q *Request) Prepares() bool {
+	return q.Verb == Open || q.Verb == ListNodes || q.Verb == ListRoutes
 }
 
 // Size returns what counts for MaxRequestBytes.
@@ -162,6 +171,8 @@ type Answer struct {
 	Names   []string // for List
 	Failure *Failure
 	Beat    *Beat
+
+	Directory *Directory // for ListNodes and ListRoutes
 }
 
 func (a *Answer) fields(c *coder) {
@@ -170,7 +181,7 @@ func (a *Answer) fields(c *coder) {
 	c.bytes(&a.Body)
 	a.Session.fields(c)
 	number(c, &a.Count)
-	c.texts(&a.Names, MaxNames)
+	list(c, &a.Names, MaxNames, c.text)
 	if present(c, &a.Failure) {
 		a.Failure.fields(c)
 	}
@@ -188,6 +199,14 @@ func (a *Answer) fields(c *coder) {
 	if a.Beat != nil && c.more() {
 		c.text(&a.Beat.Zone)
 	}
+	if a.Beat != nil && c.more() {
+		number(c, &a.Beat.Nodes)
+	}
+	if c.reads && c.more() || a.Directory != nil { // other answers keep the bytes of release 6
+		if present(c, &a.Directory) {
+			a.Directory.fields(c)
+		}
+	}
 }
 
 // EndsWatch reports whether no answer to a Watch follows this one.
@@ -202,6 +221,8 @@ type Beat struct {
 	KeySlots bool
 	// Zone is empty until the node is activated. Release 5 does not send it.
 	Zone string
+	// Nodes is a digest of the answer to ListNodes. It is 0 if the node has no answer. Release 6 does not send it.
+	Nodes uint64
 }
 
 // CommandID returns the id of a SessionCommand.
@@ -213,6 +234,9 @@ func (r *Request) CommandID() group.CommandID {
 func (a *Answer) Size() int {
 	if a.Failure != nil {
 		return len(a.Body) + len(a.Failure.Text)
+	}
+	if a.Directory != nil {
+		return a.Directory.size()
 	}
 	return len(a.Body)
 }
