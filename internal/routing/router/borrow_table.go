@@ -94,29 +94,37 @@ func (r *Router) lendTable(ctx context.Context) (loan int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	var snapshot bytes.Buffer
-	if err := c.Snapshot()(&snapshot); err != nil {
-		return 0, err
-	}
 	loan = r.Exec.Now().UnixNano()
-	if !r.loans.begin(loan, snapshot.Bytes()) {
+	if !r.loans.begin(loan) { // before the snapshot takes its memory
 		return 0, fmt.Errorf("node %s is sending the table to others: %w", r.Name, rpc.ErrNobodyToAsk)
 	}
+	var snapshot bytes.Buffer
+	if err := c.Snapshot()(&snapshot); err != nil {
+		r.loans.end(loan)
+		return 0, err
+	}
+	r.loans.fill(loan, snapshot.Bytes())
 	r.Exec.AfterFunc(loanTime, func() { r.loans.end(loan) })
 	return loan, nil
 }
 
-func (l *loans) begin(loan int64, snapshot []byte) bool {
+func (l *loans) begin(loan int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.snapshots) == maxLoans || l.snapshots[loan] != nil {
+	if _, taken := l.snapshots[loan]; taken || len(l.snapshots) == maxLoans {
 		return false
 	}
 	if l.snapshots == nil {
 		l.snapshots = make(map[int64][]byte)
 	}
-	l.snapshots[loan] = snapshot
+	l.snapshots[loan] = nil
 	return true
+}
+
+func (l *loans) fill(loan int64, snapshot []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.snapshots[loan] = snapshot
 }
 
 func (l *loans) part(asked TableRequest) (TablePart, error) {

@@ -80,6 +80,9 @@ func (r *RegisterNode) apply(m *Machine, at moment) (func(*coder), error) {
 		return nil, refuse(ErrLimit, "%d nodes are registered: forget those that will not return", len(m.nodes))
 	} else {
 		next.Subscribes = m.hasSubscribers() && !m.isFree(r.Has)
+		if m.lostTable() && !m.collecting() {
+			m.noteTold(allTold)
+		}
 	}
 	switch {
 	case next.State == placement.Inactive:

@@ -145,10 +145,10 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		m.ring.ended(m.endedByID[a.Group])
 		return nothing, nil
 	}
-	// If the same catalog has given the name to both groups, the earlier one had lost it.
+	// If the same catalog has given the name to both groups, the earlier one had lost it. Otherwise the later group gets
+	// the name only while the table is being rebuilt.
 	other, taken := m.groupNamed(a.Name)
-	collecting := m.lostTable() && m.awaitsNodes() // afterward, a node that returns must not displace a serving group
-	if taken && other.ID < a.Group && (!a.Loaded && other.ID.SameCatalog(a.Group) || collecting) {
+	if taken && other.ID < a.Group && (!a.Loaded && other.ID.SameCatalog(a.Group) || m.collecting()) {
 		next := other.copy()
 		next.Name = m.freeName(other.Name, other.ID)
 		m.putGroup(next)

@@ -223,6 +223,35 @@ func TestHazard431_ARecoveryFromAHeadReleasesNoReplica(t *testing.T) {
 	}
 }
 
+func TestALateNodeTakesNoNameAfterARecoveryFromAHead(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		f := newFixture(t, 3)
+		serving, restored := adopt(f.add("g", 1, 2, 3)), adopt(f.add("other", 1, 2, 3))
+		restored.Name, restored.Loaded = "g", true
+		var head bytes.Buffer
+		if err := subscribed(t, f.m, 1).WriteHead(&head); err != nil {
+			t.Fatal(err)
+		}
+		f.m = NewRecovered()
+		f.must(&LoadPart{Part: head.Bytes()})
+		from := Position{Catalog: ident.Catalog}
+		f.must(&RecoverCatalog{ID: ident.Catalog.NextCatalog(1), Size: uint64(head.Len()), From: from, Node: 1})
+		f.must(serving)
+		f.must(&FinishAdoption{Node: 1})
+		f.must(&FinishAdoption{Node: 2})
+		want := restored.Group
+		if late {
+			f.must(&FinishAdoption{Node: 3})
+			want = serving.Group
+		}
+		f.must(&RegisterNode{ID: 4, Name: "n4", Weight: 1})
+		f.must(restored)
+		if g, _ := f.m.Group("g"); g.ID != want || f.m.NumGroups() != 2 {
+			t.Errorf("late: %v; group %s has the name instead of %s, among %d groups", late, g.ID, want, f.m.NumGroups())
+		}
+	}
+}
+
 func FuzzFeed(f *testing.F) {
 	table := newFixture(f, 3)
 	stored, _ := subscribed(f, table.m, 1).ToStore("")

@@ -166,8 +166,16 @@ func (m *Machine) Told(node ident.NodeID) bool {
 	return told || m.origin.id == 0
 }
 
-// awaitsNodes reports whether a listed node has not told which groups it hosts.
-func (m *Machine) awaitsNodes() bool {
+// allTold is added to origin.told when a node joins after all listed nodes have reported their groups. No node has
+// this ID.
+const allTold ident.NodeID = 0
+
+// collecting reports whether a catalog that has lost its table still waits for a node to report its groups. Once that
+// wait is over, a node that joins does not begin it again.
+func (m *Machine) collecting() bool {
+	if !m.lostTable() || slices.Contains(m.origin.told, uint64(allTold)) {
+		return false
+	}
 	for id := range m.nodes {
 		if !slices.Contains(m.origin.told, uint64(id)) {
 			return true
@@ -186,7 +194,7 @@ func (m *Machine) noteTold(node ident.NodeID) {
 func (m *Machine) continueAs(r *RecoverCatalog, onlyHead bool, at moment) {
 	inGroup, next := r.ID.Generation(), uint64(r.ID.FirstGroup(ident.GroupID(m.nextGroup)))
 	lost := append(slices.Clone(m.origin.lost), idRange{m.nextGroup, next})
-	if onlyHead || m.lostTable() && m.awaitsNodes() {
+	if onlyHead || m.collecting() {
 		lost = []idRange{{0, next}}
 	}
 	m.origin = origin{id: r.ID, from: r.From, lost: lost, gone: m.origin.gone}
