@@ -48,7 +48,7 @@ func (t *Transport) receiveCalls(conn net.Conn, h hello) error {
 	wrote := make(chan struct{})
 	go func() {
 		defer close(wrote)
-		w := boxWriter{box: &c.out, conn: conn, timeout: t.cfg.stall}
+		w := boxWriter{box: &c.out, conn: conn, timeout: t.cfg.stall, onTick: c.tick}
 		if w.run(t.untilTick, stop) != nil {
 			conn.Close() // ends the reader
 		}
@@ -68,7 +68,7 @@ func (t *Transport) receiveCalls(conn net.Conn, h hello) error {
 }
 
 func (c *caller) read(h hello) error {
-	patient := &timeoutReader{conn: c.conn, silence: c.t.silence(), heard: c.pong}
+	patient := &timeoutReader{conn: c.conn, silence: c.t.silence(), heard: c.heard}
 	frames := newFrameReader(patient, c.t.largestFrame())
 	c.t.allowRest(patient, frames)
 	witness, _ := c.t.cfg.Handler.(Witness)
@@ -91,7 +91,8 @@ func (c *caller) read(h hello) error {
 					}
 					payload = rest
 				}
-			case (kind == kindPing || kind == kindRest) && len(payload) == 0: // patient has answered
+			case (kind == kindPing || kind == kindRest) && len(payload) == 0:
+				c.out.sendOwedPong()
 			default:
 				return frames.unexpected(h.class)
 			}
@@ -103,8 +104,13 @@ func (c *caller) read(h hello) error {
 	return frames.err
 }
 
-func (c *caller) pong(time.Time) error {
-	c.out.setPong()
+func (c *caller) heard(time.Time) error {
+	c.out.owePong()
+	return nil
+}
+
+func (c *caller) tick() error {
+	c.out.sendOwedPong()
 	return nil
 }
 

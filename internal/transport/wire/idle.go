@@ -31,6 +31,7 @@ type activity struct {
 	quiet     bool      // the connection has at least quietProtocol
 	idleTicks int       // since anything was sent, or a call was waiting
 	beatTicks int       // for how many more ticks heartbeats count as flowing
+	wrote     bool      // a block was written since the last tick
 	resting   bool      // neither side expects to hear the other
 	wokeAt    time.Time // when the last rest ended
 	heardAt   time.Time // when the other side last answered
@@ -56,6 +57,8 @@ func (l *link) tick() error {
 	a := &o.activity
 	a.idleTicks++
 	a.beatTicks = max(a.beatTicks-1, 0)
+	flowing := a.beatTicks > 0 || a.wrote && l.class == Calls
+	a.wrote = false
 	if l.calls.active > 0 || o.hasWork() {
 		a.use()
 	}
@@ -66,7 +69,7 @@ func (l *link) tick() error {
 		o.rest = a.idleTicks%renewRestEvery == 0
 	case mayRest && a.quiet && a.idleTicks >= restAfter && silent <= interval: // a rest must not hide a silence
 		a.resting, o.rest = true, true
-	case a.beatTicks == 0 || silent > interval*3/2:
+	case !flowing || silent > interval*3/2:
 		o.ping = true
 	}
 	return nil

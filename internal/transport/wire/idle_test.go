@@ -107,6 +107,21 @@ func TestHeartbeatsReplacePingsAndPongs(t *testing.T) {
 	})
 }
 
+func TestCallsReplacePingsAndPongs(t *testing.T) {
+	withPipes(t, func(t *testing.T, one, _ *pipedNode) {
+		const calls = 300
+		one.mustCall(t, 1)
+		one.writes.Store(0)
+		for range calls {
+			time.Sleep(200 * time.Millisecond)
+			one.mustCall(t, 1)
+		}
+		if writes := one.writes.Load(); writes != 2*calls {
+			t.Errorf("%d calls have taken %d writes", calls, writes)
+		}
+	})
+}
+
 func TestAConnectionOutlivesTheOneWithItsReceipts(t *testing.T) {
 	withPipes(t, func(t *testing.T, one, two *pipedNode) {
 		exchange(one, two, time.Second)

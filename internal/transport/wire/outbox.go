@@ -27,6 +27,7 @@ type outbox struct {
 	pong    bool
 	rest    bool
 	receipt bool // it waits for a heartbeat
+	owed    bool // a pong is due at the next tick, unless a block is written first
 
 	activity activity
 
@@ -180,11 +181,21 @@ func (o *outbox) setBeat(payload []byte) {
 	o.wakeWriter()
 }
 
-func (o *outbox) setPong() {
+// owePong records that something has arrived. Usually an answer follows soon, and makes the pong needless.
+func (o *outbox) owePong() {
 	o.mu.Lock()
-	o.pong = true
-	o.wakeWriter()
-	o.mu.Unlock()
+	defer o.mu.Unlock()
+	o.owed = true
+}
+
+// sendOwedPong queues the pong that is owed, if there is one.
+func (o *outbox) sendOwedPong() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.owed {
+		o.pong, o.owed = true, false
+		o.wakeWriter()
+	}
 }
 
 // hasWork reports whether a message or a heartbeat is queued. The caller holds mu.
@@ -228,7 +239,7 @@ func (o *outbox) take(used, urgent []byte) (block, ahead []byte) {
 	o.waiting -= len(block)
 	o.inflight = len(block)
 	o.takes++
-	o.busy = true
+	o.busy, o.owed, o.activity.wrote = true, false, true
 	return block, ahead
 }
 
