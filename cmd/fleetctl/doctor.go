@@ -61,7 +61,11 @@ func newDoctor(a *app) *cobra.Command {
 			if a.json() {
 				err = a.printJSON(d)
 			} else {
-				err = a.printDiagnosis(&d)
+				shown, summarized := d, a.summarizes(&s)
+				if summarized {
+					shown.Checks = condensedChecks(d.Checks)
+				}
+				err = a.printDiagnosis(&shown)
 			}
 			if err == nil && !d.Healthy {
 				bad := 0

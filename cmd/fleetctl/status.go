@@ -85,7 +85,13 @@ func (a *app) printStatus(s view.Status) error {
 	facts.add("problems", len(alike(s.Problems)))
 	a.printGrid(facts)
 	fmt.Fprintln(a.out)
-	a.printNodes(s.Nodes)
+	summarized := a.summarizes(&s)
+	if summarized {
+		a.printZones(&s)
+		s.Problems = condensed(s.Problems)
+	} else {
+		a.printNodes(s.Nodes)
+	}
 	a.printLinks(s.Links)
 	return a.printProblems(s.Problems)
 }

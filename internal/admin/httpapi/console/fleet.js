@@ -1,8 +1,9 @@
 // The first page: is anything wrong, where is everything, what is going on.
 
 import { h } from './dom.js';
-import { busiest, conflicts, dot, events, fewMoves, isUrgent, nodeLink, panel, problems, refused, slow, table, tag } from './parts.js';
-import { count, number, rate, since, span } from './words.js';
+import { busiest, conflicts, dot, events, fewMoves, isUrgent, panel, problems, refused, slow, table, tag } from './parts.js';
+import { count, number, percent, rate, span } from './words.js';
+import { isLarge, zones } from './zones.js';
 
 const orders = { load: 'load', size: 'size', timers: 'timers' };
 
@@ -17,9 +18,10 @@ export function show(page, answer) {
   const [top, balance, moving, history] = questions(page).map(answer);
   return [
     summary(status, balance?.answer, top?.answer),
+    isLarge(status) && zones(status), // short enough to come first, and it explains many problems at once
     status.problems.length > 0 && problems(status.problems),
     top?.answer?.refused?.length > 0 && panel('Refused', top, refused, h('span', { class: 'quiet' }, 'in the last minute')),
-    zones(status),
+    !isLarge(status) && zones(status),
     status.links?.length > 0 && network(status.links),
     top?.answer?.slow?.length > 0 && panel('Slow operations', top, slow, h('span', { class: 'quiet' }, 'in the last 2 minutes')),
     top?.answer?.conflicts?.length > 0 && panel('Transaction conflicts', top, conflicts, h('span', { class: 'quiet' }, 'in the last minute')),
@@ -55,6 +57,8 @@ function summary(status, balance, top) {
       fact('Nodes', alive === status.nodes.length ? number(alive) : `${alive} of ${status.nodes.length}`, alive === status.nodes.length ? `alive, in ${count(zones, 'zone')}` : 'alive', alive < status.nodes.length && 'warn'),
       fact('Groups', number(status.groups), status.groups_without_leader ? `${number(status.groups_without_leader)} without a leader` : status.groups_unused ? `${number(status.groups_unused)} not used yet` : 'all have a leader', status.groups_without_leader > 0 && 'bad'),
       status.groups_at_risk > 0 && fact('At risk', count(status.groups_at_risk, 'group'), 'one failure from losing the majority', 'warn'),
+      isLarge(status) && balance?.exposure && fact('Exposure', percent(balance.exposure.percent),
+        h('a', { href: '#/moves' }, 'of two-node failures')),
       fact('Calls', [rate(load), h('small', {}, '/s')], sparkline()),
       fact('Moves', number(status.moves_in_flight), balance ? moves[balance.state] ?? balance.state : '')));
 }
@@ -63,26 +67,6 @@ function sparkline() {
   const most = Math.max(...loads.map((l) => l.load), 1);
   const points = loads.map(({ load }, i) => `${((90 * i) / (loads.length - 1)).toFixed(1)},${(19 - (17 * load) / most).toFixed(1)}`);
   return h('svg', { class: 'spark', viewBox: '0 0 90 20', preserveAspectRatio: 'none', role: 'img', 'aria-label': 'calls since this page was opened' }, h('path', { d: points.length > 1 ? `M${points.join('L')}` : '' }));
-}
-
-// zones shows the nodes of each zone. The bars compare their members; the dark part are those that lead.
-function zones(status) {
-  const byZone = Map.groupBy(status.nodes, (node) => node.zone);
-  const most = Math.max(...status.nodes.map((node) => node.members), 1);
-  const sum = (nodes, what) => nodes.reduce((all, node) => all + node[what], 0);
-  return h('section', { class: 'zones', 'data-key': 'zones', 'aria-label': 'Nodes by zone' }, [...byZone.keys()].sort().map((zone) => {
-    const nodes = byZone.get(zone);
-    const lost = nodes.every((node) => !node.alive);
-    return h('div', { class: `zone${lost ? ' lost' : ''}`, 'data-key': zone },
-      h('div', { class: 'head' }, h('h2', {}, zone), h('span', { class: 'quiet' }, lost ? 'no node is heard' : `${count(sum(nodes, 'members'), 'member')}, ${number(sum(nodes, 'leaders'))} lead`)),
-      h('ul', {}, nodes.map((node) => {
-        const [tone, state] = nodeState(node);
-        return h('li', { 'data-key': node.id },
-          h('span', { class: 'who' }, dot(tone), nodeLink(node.name), catalogMark(status.catalog, node.name), tone !== 'ok' && tag(state, tone)),
-          h('span', { class: 'bar', '--members': node.members / most, '--leaders': node.leaders / most, title: `${count(node.members, 'member')}, ${number(node.leaders)} lead their group` }),
-          h('span', { class: 'number' }, number(node.members)), h('span', { class: 'number quiet' }, `${number(node.leaders)} lead`));
-      })));
-  }));
 }
 
 const linkTones = { ok: 'ok', recovering: 'warn', lossy: 'warn' };
@@ -97,19 +81,4 @@ function network(links) {
   const rows = shown.map((from) => ({ key: from, cells: [from, ...shown.map((to) => cell(between.get(JSON.stringify([from, to]))))] }));
   return panel('Network', { answer: rows }, () => table(['Zone', ...shown.map((zone) => `to ${zone}`)], rows),
     h('span', { class: 'quiet' }, shown.length < all.length ? `round trips between ${shown.length} of ${all.length} zones` : 'round trips'));
-}
-
-// catalogMark marks the nodes that vote in the catalog, which says where all groups belong.
-function catalogMark(catalog, name) {
-  if (!catalog.voters.includes(name)) return false;
-  const leads = name === catalog.leader;
-  return h('span', { class: 'catalog', title: leads ? 'leads the catalog' : 'votes in the catalog' }, leads ? '◆' : '◇');
-}
-
-// nodeState returns the tone and the words for the state of a node.
-export function nodeState(node) {
-  if (node.state === 'dead') return ['bad', 'dead'];
-  if (!node.alive && node.state !== 'inactive') return ['bad', `not heard for ${since(node.since)}`];
-  if (node.state === 'suspect') return ['warn', 'back again'];
-  return [{ active: 'ok', inactive: 'off' }[node.state] ?? 'warn', node.drained ? `${node.state} until undrained` : node.state];
 }

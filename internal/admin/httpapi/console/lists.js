@@ -3,7 +3,7 @@
 import { movesLeft } from './fleet.js';
 import { h } from './dom.js';
 import { command, events, groupLink, leader, moves, panel, quiet, table, tag } from './parts.js';
-import { bytes, count, rate, words } from './words.js';
+import { bytes, count, number, percent, rate, words } from './words.js';
 
 const pageSize = 50;
 const orders = { size: 'the largest first', load: 'the busiest first' };
@@ -66,6 +66,12 @@ const pauseOrResume = (balance) => balance.pause
   ? command('fleetctl balance resume', { text: 'Resume', path: 'balance/resume', question: 'Let groups move again?' })
   : command('fleetctl balance pause', { text: 'Pause', path: 'balance/pause', question: 'Let no move start until somebody resumes them? Lost members are not replaced meanwhile.' });
 
+// exposure says what it would cost if two nodes failed at the same time.
+const exposure = (e) => h('p', { class: 'why' }, e.fatal_pairs === 0
+  ? 'No failure of two nodes would cost a group its majority.'
+  : `${percent(e.percent)} of two-node failures would cost a majority: that of ` +
+    `${count(Math.round(e.mean_groups), 'group')} on average, and of ${number(e.max_groups)} at most.`);
+
 export const moving = {
   questions: () => ['/v1/balance', '/v1/balance/moves?limit=50', '/v1/balance/plan?limit=20'],
   show: (page, answer) => {
@@ -74,6 +80,7 @@ export const moving = {
       panel('Balance', balance, (b) => [
         movesLeft(b),
         b.holds.length > 0 && h('ul', { class: 'plain' }, b.holds.map((hold) => h('li', {}, tag(words(hold.hold)), ` ${count(hold.groups, 'group')}: ${hold.means}`))),
+        b.exposure?.pairs > 0 && exposure(b.exposure),
         b.planner && quiet(`Node ${b.planner} plans. Lately ${count(b.done, 'group')} moved.`),
       ], balance?.answer && [tag(balance.answer.state, balance.answer.state === 'balanced' ? 'ok' : 'warn'), pauseOrResume(balance.answer)]),
       panel('Moving now', now, (list) => list.length === 0 ? quiet('Nothing moves.') : moves(list)),

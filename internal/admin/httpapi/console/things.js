@@ -1,11 +1,11 @@
 // The pages of one group and of one node.
 
 import { h } from './dom.js';
-import { nodeState } from './fleet.js';
 import { inside } from './inside.js';
 import { groupTable } from './lists.js';
 import { command, dot, events, facts, groupLink, isUrgent, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
 import { bytes, clock, count, number, operand, progress, rate, since } from './words.js';
+import { nodeState } from './zones.js';
 
 const time = (at) => h('time', { datetime: at, title: at }, clock(at));
 

@@ -22,6 +22,8 @@ export const rate = (n) => (n > 0 && n < 10 ? n.toFixed(1) : number(n));
 
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
 
+export const percent = (n) => `${n > 0 && n < 0.1 ? '<0.1' : rate(n)}%`;
+
 export function bytes(n) {
   for (const unit of ['B', 'KiB', 'MiB', 'GiB']) {
     if (n < 1024) return `${n < 9.95 && unit !== 'B' ? n.toFixed(1) : Math.round(n)} ${unit}`;
