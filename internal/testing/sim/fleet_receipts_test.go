@@ -187,6 +187,10 @@ func TestHazard447_ACommandIDCanBeUsedAgainAndAgain(t *testing.T) {
 					t.Errorf("retry %d: %v", i, err)
 				}
 			}
+			applied, err := r.read.Call(ctx, api, journalName)
+			if !slices.Equal(applied, []int{1, 2, 77}) {
+				t.Errorf("applied %v, %v", applied, err)
+			}
 		})
 	})
 }
