@@ -39,11 +39,11 @@ func (n *Node) listNodes(q *callstream.Request) callstream.Answer {
 
 // listedNodes returns the nodes that may lead groups and have an admin API. The caller must not change the result.
 func (n *Node) listedNodes() (_ *callstream.Directory, digest uint64) {
-	l, now := &n.nodeList, time.Now()
+	l, now := &n.nodeList, n.Router().Exec.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	view := n.Router().Catalog.View()
-	if view == nil || now.Sub(l.made) < callstream.BeatEvery/2 {
+	if view == nil || now.Sub(l.made).Abs() < callstream.BeatEvery/2 {
 		return l.directory, l.digest
 	}
 	d, sum := new(callstream.Directory), fnv.New64a()
