@@ -116,7 +116,7 @@ func newModel(in Input) *model {
 			n.zone.active = append(n.zone.active, n)
 		}
 	}
-	m.useCopysets()
+	m.useCopysets(0)
 	m.classOf("", "", "")
 	groups, replicas := make([]group, len(in.Groups)), 0
 	for i := range in.Groups {

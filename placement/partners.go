@@ -79,9 +79,10 @@ func (n *node) countPartners(others []*node, by int) {
 	}
 }
 
-// useCopysets turns copysets on if the policy asks for them and the fleet is large enough.
-func (m *model) useCopysets() {
-	staying := 0
+// useCopysets turns copysets on if the policy asks for them and the fleet is large enough. unseen is the number of the
+// fleet's nodes that are not in the model.
+func (m *model) useCopysets(unseen int) {
+	staying := unseen
 	for _, n := range m.nodes {
 		if n.State.keepsMembers() {
 			staying++

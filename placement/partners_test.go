@@ -121,6 +121,50 @@ func TestPlaceKeepsToCopysets(t *testing.T) {
 	}
 }
 
+func TestPlaceKeepsToCopysetsIfFewNodesQualify(t *testing.T) {
+	nodes := fleetOf(3, 3, 3)
+	census := Census{Members: make(map[ident.NodeID]int), Sharing: new(Sharing)}
+	for i := range 3 { // each node has two partners among those that qualify, and six others
+		members := []ident.NodeID{nodes[i].ID, nodes[i+3].ID, nodes[i+6].ID}
+		census.Sharing.Add(members, 1)
+		for _, id := range members {
+			for k := range ident.NodeID(3) {
+				census.Sharing.Add([]ident.NodeID{id, 1000 + 2*k, 1001 + 2*k}, 1)
+				census.Members[1000+2*k], census.Members[1001+2*k] = 9, 9
+			}
+			census.Members[id] = 4
+		}
+	}
+	census.Groups = map[Shape]int{{Replicas: 3}: 30}
+	pairs := len(census.Sharing.pairs)
+	for _, g := range newGroups(20, 3) {
+		target, _ := Place(nodes, census, g, Policy{Partners: partnersWanted})
+		census.Sharing.Add(target.Members, 1)
+	}
+	if added := len(census.Sharing.pairs) - pairs; added > 0 {
+		t.Errorf("%d pairs of nodes have become partners", added)
+	}
+}
+
+// The planner begins only a few moves of each plan, so no partnership ends in one step.
+func TestCopysetsConvergeAFewMovesAtATime(t *testing.T) {
+	in := withPartners(fleetOf(6, 6, 6), newGroups(300, 3))
+	in.Policy.Partners = 0
+	in = planned(in)
+	in.Policy.Partners = 4
+	moves := 0
+	for plan := in.Plan(); len(plan.Targets) > 0; plan = in.Plan() {
+		plan.Targets = plan.Targets[:min(len(plan.Targets), 9)]
+		in = carryOut(in, plan)
+		if moves += len(plan.Targets); moves > 2*len(in.Groups) {
+			t.Fatalf("the plans go on after %d moves", moves)
+		}
+	}
+	if partners := in.Skew().Exposure.MeanPartners; partners > 7 {
+		t.Errorf("a node has %.1f partners on average after %d moves", partners, moves)
+	}
+}
+
 // Other moves would wait for the stabilization window, so the fleet would be balanced much later than without copysets.
 func TestARepairAmongPartnersNeedsNoOtherMoves(t *testing.T) {
 	start := planned(withPartners(fleetOf(8, 8, 8), newGroups(1200, 3)))

@@ -40,6 +40,11 @@ func Place(nodes []Node, census Census, g Group, policy Policy) (Target, bool) {
 		}
 		n.stored = extra.of(bytes)
 	}
+	unseen := 0 // the caller may pass only the nodes that can take this group
+	for id, members := range census.Members {
+		unseen += oneIf(members > 0 && m.byID[id] == nil)
+	}
+	m.useCopysets(unseen)
 	m.enterSharing(census.Sharing)
 	m.setQuotas()
 	added := m.groups[0]
