@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/routing/receipt"
@@ -53,20 +54,25 @@ func (k *call) noteAnswer(a *callstream.Answer) {
 	}
 }
 
-// sendReceipts empties the outbox. It tries only once, and ignores the answers. A node of release 6 refuses receipts.
+// sendReceipts empties the outbox. It tries only once, and ignores the answers. Each request counts toward a rate of
+// the token, so a node gets as few as possible.
 func (c *Client) sendReceipts() {
 	ctx, cancel := context.WithTimeout(c.life, attemptTimeout)
 	defer cancel()
-	var waits []func()
+	byStream := make(map[*stream][]receipt.Receipt)
 	for _, b := range c.receipts.outbox.Take() {
 		s, _ := c.choose(c.zone, b.Leader, nil)
-		if s == nil {
-			return
+		if s != nil && s.beat.Load().Nodes != 0 { // a node of release 6 would refuse them
+			byStream[s] = append(byStream[s], b.Receipts...)
 		}
-		body := receipt.Append(nil, b.Receipts)
-		q := callstream.Request{Verb: callstream.Receipts, Timeout: attemptTimeout, Body: body}
-		if answers, err := s.send(ctx, &q); err == nil {
-			waits = append(waits, func() { _, _ = s.await(ctx, answers, nil) })
+	}
+	var waits []func()
+	for s, all := range byStream {
+		for some := range slices.Chunk(all, receipt.MaxBatch) {
+			q := callstream.Request{Verb: callstream.Receipts, Timeout: attemptTimeout, Body: receipt.Append(nil, some)}
+			if answers, err := s.send(ctx, &q); err == nil {
+				waits = append(waits, func() { _, _ = s.await(ctx, answers, nil) })
+			}
 		}
 	}
 	for _, wait := range waits {

@@ -31,8 +31,7 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 		return n.listNodes(q)
 	case callstream.ListRoutes:
 		return n.listRoutes(ctx, q, rights)
-	}
-	if q.Verb == callstream.Receipts {
+	case callstream.Receipts:
 		return n.takeReceipts(ctx, q, rights)
 	}
 	if a.Failure = n.accept(ctx, q, rights); a.Failure != nil {

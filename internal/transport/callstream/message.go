@@ -103,9 +103,10 @@ func (q *Request) NeedsLeader() bool {
 	return q.Verb == Command || q.Verb == SessionCommand || q.Verb == Query && q.Options.Read != calloption.Stale && q.Options.Read != calloption.Local
 }
 
-// Prepares reports whether the request only prepares calls, and so does not count as one toward the rate of a token.
+// Prepares reports whether the request only prepares or follows calls, and so does not count as one toward the rate of
+// a token.
 func (q *Request) Prepares() bool {
-	return q.Verb == Open || q.Verb == ListNodes || q.Verb == ListRoutes
+	return q.Verb == Open || q.Verb == ListNodes || q.Verb == ListRoutes || q.Verb == Receipts
 }
 
 // Size returns what counts for MaxRequestBytes.
