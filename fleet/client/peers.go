@@ -130,9 +130,7 @@ func (d *discovery) connect(seeded map[ident.NodeID]bool) {
 			due = append(due, p)
 		}
 	}
-	slices.SortStableFunc(due, func(a, b *peer) int { // nodes that keep failing must not crowd out the others
-		return cmp.Or(cmp.Compare(min(a.failures, 1), min(b.failures, 1)), d.byWorth(b, a))
-	})
+	slices.SortStableFunc(due, d.byTurn)
 	connected := d.connected()
 	for _, p := range due {
 		better := open == d.limit && len(connected) > 0 && d.byWorth(p, slices.MinFunc(connected, d.byWorth)) > 0
@@ -141,6 +139,15 @@ func (d *discovery) connect(seeded map[ident.NodeID]bool) {
 			open++
 		}
 	}
+}
+
+// byTurn orders nodes for a dial. Those that have failed come last, and take turns whatever their worth. Otherwise a
+// few silent nodes could use up all dials.
+func (d *discovery) byTurn(a, b *peer) int {
+	if a.failures > 0 && b.failures > 0 {
+		return a.redialAt.Compare(b.redialAt)
+	}
+	return cmp.Or(cmp.Compare(a.failures, b.failures), d.byWorth(b, a))
 }
 
 func (d *discovery) dial(p *peer) {
