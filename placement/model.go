@@ -210,11 +210,11 @@ func (m *model) addCurrent(g *group) {
 			g.leaving = append(g.leaving, n)
 		}
 	}
-	// If a group has too many members, joining nodes lose theirs first. This must be done before
-	// the quotas are set, because a joining node has a quota only while it has members.
-	if len(g.members) > g.Replicas && !g.noQuorum {
+	// If a group has too many members, joining nodes lose theirs first. This must be done before the quotas are set,
+	// because a joining node has a quota only while it has members. Suspect nodes come before those that lack labels.
+	if len(g.members)+len(unfit) > g.Replicas && !g.noQuorum {
 		for _, n := range slices.Clone(g.members) {
-			if n.State == Joining && len(g.members) > g.Replicas {
+			if n.State == Joining && len(g.members) > g.Replicas || g.shedsSuspect(n, len(unfit)) {
 				g.remove(n)
 				g.because(Resize)
 			}

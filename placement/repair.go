@@ -120,3 +120,9 @@ func compareBools(a, b bool) int {
 	}
 	return 1
 }
+
+// shedsSuspect reports whether a group that has too many members, some of them on nodes without its labels, gives up
+// the member on a suspect node. Otherwise only the healthy members would go, and the rest might have no quorum.
+func (g *group) shedsSuspect(n *node, unfit int) bool {
+	return n.State == Suspect && unfit > 0 && len(g.members)+unfit > g.Replicas
+}

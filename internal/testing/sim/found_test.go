@@ -54,6 +54,8 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		// An erase compared only 32 bits of member IDs, and skipped a member that a recovered catalog had added.
 		{Fleets, 730101799},
 		{Groups, 730107378}, // a learner rightly replaced an entry that a later term had committed without it
+
+		{Fleets, 2000659999704}, // a group that shrank onto other labels kept a suspect node, and lost the healthy ones
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute
