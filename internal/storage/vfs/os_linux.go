@@ -13,7 +13,7 @@ import (
 func (f osFile) datasync() error {
 	for {
 		// A signal before anything was done is not a failure of the disk.
-		switch err := fdatasync(f.Fd()); err {
+		switch err := unix.Fdatasync(int(f.Fd())); err {
 		case nil:
 			return nil
 		case unix.EINTR:

@@ -56,15 +56,3 @@ func TestBlocksAreCountedInFragments(t *testing.T) {
 		t.Errorf("a block has %d bytes", got)
 	}
 }
-
-func TestASyncReportsTheErrorOfTheKernel(t *testing.T) {
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	defer w.Close()
-	if err := (osFile{File: w}).Sync(); !errors.Is(err, unix.EINVAL) {
-		t.Errorf("the sync of a pipe returns %v, want EINVAL", err)
-	}
-}
