@@ -48,7 +48,7 @@ func (l *eventLoop) addReceipts(g ident.GroupID, ids []group.CommandID) {
 		return
 	}
 	wait := receiptWait
-	if m := l.host.member(g); m != nil && m.applier.UnloadAfter() > 0 {
+	if m := l.host.member(g); m != nil && m.running() && m.applier.UnloadAfter() > 0 {
 		wait = min(wait, m.applier.UnloadAfter()/2) // so that the last snapshots lack the answers
 	}
 	l.cleanups.Add(g, ids, l.now()+int64(wait))

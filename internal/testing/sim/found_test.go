@@ -56,6 +56,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 730107378}, // a learner rightly replaced an entry that a later term had committed without it
 
 		{Fleets, 2000659999704}, // a group that shrank onto other labels kept a suspect node, and lost the healthy ones
+		{Fleets, 2000232927003}, // a receipt arrived for a replica that had failed before it had any settings
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute
