@@ -46,18 +46,28 @@ func PlanSubset(
 		return Part{Result: Result{Targets: m.targets(), Problems: m.problems()}}
 	}
 	in.Groups = nil
-	s := selection{model: newModel(in), limit: limit, waits: waits, omitted: make(map[Kind]int)}
-	s.enterSharing(all)
-	s.count(groups)
-	s.setQuotas()
-	s.chooseSurplus()
-	var g group
-	for current := range groups {
-		s.change(&g, current)
-		s.sort(&g)
+	tried := make(map[[2]ident.NodeID]bool)
+	for read := 0; ; {
+		s := selection{model: newModel(in), limit: limit, waits: waits, omitted: make(map[Kind]int)}
+		s.enterSharing(all)
+		read += s.count(groups)
+		s.setQuotas()
+		more := s.chooseSurplus(tried)
+		var g group
+		for current := range groups {
+			s.change(&g, current)
+			s.sort(&g)
+		}
+		// If none of the chosen partnerships could end, the others get their turn.
+		part := s.finish()
+		if len(part.Targets) > 0 || !more || read > surplusEffort {
+			return part
+		}
 	}
-	return s.finish()
 }
+
+// surplusEffort is how many groups a plan may read before it stops looking for partnerships that can end.
+const surplusEffort = 1 << 20
 
 // selection chooses the groups of a model from a stream. All others count only in the loads of the nodes.
 type selection struct {
@@ -85,10 +95,9 @@ const (
 	ranks      = 2 * ranksReady
 )
 
-// count enters the current targets of all groups into the loads.
-func (s *selection) count(groups iter.Seq[Group]) {
+// count enters the current targets of all groups into the loads, and returns the number of groups.
+func (s *selection) count(groups iter.Seq[Group]) (total int) {
 	var g group
-	total := 0
 	for current := range groups {
 		g = s.newGroup(current, g.members[:0])
 		s.enter(&g)
@@ -102,13 +111,15 @@ func (s *selection) count(groups iter.Seq[Group]) {
 		s.salt.hash = s.salt.hash*31 + uint64(n.members.Have)
 	}
 	s.every = uint64((total + s.limit - 1) / s.limit)
+	return total
 }
 
 // chooseSurplus chooses the partnerships that the plan should try to end. It needs all their groups in memory, so they
-// may have at most limit groups together.
-func (s *selection) chooseSurplus() {
+// may have at most limit groups together. It skips those in tried, adds its choice to them, and reports whether any
+// are left for another attempt.
+func (s *selection) chooseSurplus(tried map[[2]ident.NodeID]bool) (more bool) {
 	if !s.copysets || s.partial {
-		return
+		return false
 	}
 	s.surplus = make(map[[2]*node]bool)
 	left := s.limit
@@ -119,12 +130,18 @@ func (s *selection) chooseSurplus() {
 			break
 		}
 		for _, p := range n.weakest(n.partners.excess() + separationTries - 1) {
-			if p.groups <= left && !s.surplus[[2]*node{p.node, n}] {
-				s.surplus[[2]*node{n, p.node}] = true
+			pair := pairOf(n.ID, p.ID)
+			switch {
+			case tried[pair] || p.groups > s.limit:
+			case p.groups > left:
+				more = true
+			default:
+				tried[pair], s.surplus[[2]*node{n, p.node}] = true, true
 				left -= p.groups
 			}
 		}
 	}
+	return more
 }
 
 func (s *selection) inSurplus(g *group) bool {

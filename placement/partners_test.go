@@ -193,6 +193,26 @@ func TestHazard450_AFleetWithTooManyPartnersConverges(t *testing.T) {
 	}
 }
 
+func TestPartnershipsThatCannotEndDoNotBlockOthers(t *testing.T) {
+	// Two sets of nodes share no group. The first has more partners, but none of its groups may move.
+	nodes, groups := fleetOf(14, 14, 14), newGroups(1050, 3)
+	var sets [2]Input
+	for i, n := range nodes {
+		set := &sets[oneIf(i%14 >= 8)]
+		set.Nodes = append(set.Nodes, n)
+	}
+	sets[0].Groups, sets[1].Groups = groups[:600], groups[600:]
+	fixed, free := planned(sets[0]).Groups, planned(sets[1]).Groups
+	for i := range fixed {
+		fixed[i].InCooldown = true
+	}
+	in := withPartners(nodes, slices.Concat(fixed, free))
+	plan := PlanPart(in.Nodes, slices.Values(in.Groups), in.Policy, 200, neverWaits)
+	if !slices.ContainsFunc(plan.Targets, func(t Target) bool { return t.Cause.Kind == Copyset }) {
+		t.Errorf("no partnership ends in the plan %+v", plan.Targets)
+	}
+}
+
 func TestAGrowingFleetGetsCopysets(t *testing.T) {
 	in := planned(withPartners(fleetOf(1, 1, 1), newGroups(600, 3)))
 	for i := 3; i < 27; i++ {
