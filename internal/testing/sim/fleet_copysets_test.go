@@ -108,13 +108,17 @@ func TestHazard450_ANewFleetHasCopysetsAndKeepsThemInARepair(t *testing.T) {
 	t.Parallel()
 	runInRegions(t, firstSeed(t), 18, func(r *outageRun) {
 		r.createObjects(120)
-		if mean, _ := r.partners(); mean > 8 {
+		if mean, _ := r.partners(); mean > 7 {
 			t.Errorf("the objects begin with %.1f partners for each node", mean)
 		}
 		r.expectPartners("at first", 5, 8)
 		r.loseNode()
 		r.expectPartners("after the repair", 5, 9)
-		r.callObjects()
+		_, before := r.partners()
+		r.createObjects(60)
+		if _, after := r.partners(); after > before+5 {
+			t.Errorf("new objects raise the pairs of partners from %d to %d", before, after)
+		}
 	})
 }
 
