@@ -12,7 +12,7 @@
 //
 // A node of a fleet has its own table, so programs that use package fleet do not need this package.
 //
-//   - To make a table, use [New] or [NewLimited].
+//   - To make a table, use [New].
 //   - To find and record a leader, use [Table.Get] and [Table.Put].
-//   - To remove a wrong route, use [Table.Drop]. To remove all routes to a node, use [Table.Forget].
+//   - To remove a wrong route, use [Table.Drop]. To remove all routes, use [Table.Clear].
 package cache

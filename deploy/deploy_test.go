@@ -146,8 +146,8 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 
 // Each alert has a section that says what to do, and links to it.
 func TestAlertsHaveTheirSection(t *testing.T) {
-	rules, page := read(t, "prometheus/alerts.yml"), read(t, "../docs/alerts.md")
-	const link = "https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#"
+	rules, page := read(t, "prometheus/alerts.yml"), read(t, "../docs/operations/alerts.md")
+	const link = "https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#"
 	alerts := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1)
 	for _, a := range alerts {
 		_, rule, _ := strings.Cut(rules, a[0]+"\n")
@@ -156,11 +156,11 @@ func TestAlertsHaveTheirSection(t *testing.T) {
 			t.Errorf("%s does not link to its section", a[1])
 		}
 		if !strings.Contains(page, "\n## "+a[1]+"\n") {
-			t.Errorf("docs/alerts.md has no section %s", a[1])
+			t.Errorf("docs/operations/alerts.md has no section %s", a[1])
 		}
 	}
 	if sections := strings.Count(page, "\n## "); sections != len(alerts) {
-		t.Errorf("docs/alerts.md has %d sections for %d alerts", sections, len(alerts))
+		t.Errorf("docs/operations/alerts.md has %d sections for %d alerts", sections, len(alerts))
 	}
 }
 

@@ -25,7 +25,7 @@
 //	fleetbench catalog    a fleet with millions of groups: memory, status, restart, repair, backup and restore
 //	fleetbench postgres   the rates of three PostgreSQL processes on the same machine
 //	fleetbench compare    two commits on a short set of loads
-//	fleetbench report     runs the commands of docs/performance.md, and writes their figures into it
+//	fleetbench report     runs the commands of docs/reference/performance.md, and writes their figures into it
 //
 // It measures what users get: commands go through sessions, so that each is applied
 // exactly once, reads are linearizable, and settings are the defaults.

@@ -1,4 +1,4 @@
-# Alerts for a fleet. docs/alerts.md says what each one means and what to do.
+# Alerts for a fleet. docs/operations/alerts.md says what each one means and what to do.
 #
 # Scrape all nodes of a fleet under one job. Every node reports the state of the whole fleet,
 # so the rules look at all of them and alert once for each fleet.
@@ -11,7 +11,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node of any fleet reports metrics.
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetnometrics
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetnometrics
 
       - alert: RaftfleetGroupsWithoutLeader
         # A node that is cut off sees no leaders at all, so use the node that sees the most.
@@ -20,7 +20,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} groups of {{ $labels.job }} have no leader and answer no calls."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetgroupswithoutleader
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetgroupswithoutleader
 
       - alert: RaftfleetCatalogWithoutLeader
         expr: max by (job) (raftfleet_catalog_has_leader) == 0
@@ -28,7 +28,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The catalog of {{ $labels.job }} has no leader: groups cannot be added, moved or repaired."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetcatalogwithoutleader
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetcatalogwithoutleader
 
       - alert: RaftfleetCallsFail
         expr: >
@@ -38,7 +38,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls in {{ $labels.job }} get no answer."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetcallsfail
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetcallsfail
 
       - alert: RaftfleetGroupFails
         expr: max by (job) (raftfleet_problems{kind="calls_failing"}) > 0
@@ -46,7 +46,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Groups of {{ $labels.job }} refuse or fail most of their calls."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetgroupfails
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetgroupfails
 
       - alert: RaftfleetTokenOverRate
         expr: sum by (job) (rate(raftfleet_calls_not_served_total{cause="rate"}[5m])) > 0
@@ -54,7 +54,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Tokens of {{ $labels.job }} keep calling faster than their rate allows."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleettokenoverrate
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleettokenoverrate
 
       - alert: RaftfleetWorkStuck
         expr: max by (job, kind) (raftfleet_problems{kind=~"effect_stuck|timers_late|message_waiting|transaction_waiting"}) > 0
@@ -62,7 +62,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Groups of {{ $labels.job }} cannot finish their work: {{ $labels.kind }}."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetworkstuck
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetworkstuck
 
       - alert: RaftfleetLockHeld
         expr: max by (job) (raftfleet_transaction_locks_oldest_age_seconds) > 60
@@ -70,7 +70,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A transaction has held an object of {{ $labels.job }} for {{ $value | humanizeDuration }}."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetlockheld
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetlockheld
 
       - alert: RaftfleetKeysFillUp
         expr: max by (job) (raftfleet_keys_fullest_ratio) > 0.9
@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A group of {{ $labels.job }} has used {{ $value | humanizePercentage }} of its keys."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetkeysfillup
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetkeysfillup
 
       - alert: RaftfleetMemoryShort
         expr: max by (job) (raftfleet_problems{kind="memory_short"}) > 0
@@ -86,14 +86,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes of {{ $labels.job }} are short of memory for their groups."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetmemoryshort
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetmemoryshort
 
       - alert: RaftfleetDiskFull
         expr: max by (job) (raftfleet_problems{kind="disk_full"}) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} nodes of {{ $labels.job }} have a full disk."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetdiskfull
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetdiskfull
 
       - alert: RaftfleetDiskFillsUp
         expr: predict_linear(raftfleet_disk_free_bytes[3h], 12 * 3600) < 0
@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within 12 hours."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetdiskfillsup
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetdiskfillsup
 
       - alert: RaftfleetDiskSlow
         expr: >
@@ -111,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} needs {{ $value | humanizeDuration }} to write its log."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetdiskslow
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetdiskslow
 
       - alert: RaftfleetNodeSlow
         expr: raftfleet_node_slow == 1
@@ -119,7 +119,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is much slower than its peers ({{ $labels.cause }}), and has handed over its leaderships."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetnodeslow
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetnodeslow
 
       - alert: RaftfleetNodeGone
         expr: min by (job) (sum by (job, instance) (raftfleet_nodes{state=~"suspect|dead"})) > 0
@@ -127,7 +127,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes of {{ $labels.job }} do not answer."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetnodegone
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetnodegone
 
       - alert: RaftfleetNodeNotJoined
         expr: raftfleet_up == 0
@@ -135,7 +135,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} runs, but has not joined its fleet."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetnodenotjoined
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetnodenotjoined
 
       - alert: RaftfleetCertificate
         expr: max by (job) (raftfleet_problems{kind="certificate"}) > 0
@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} certificates of {{ $labels.job }} expire soon or cannot be used."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetcertificate
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetcertificate
 
       - alert: RaftfleetBackup
         # The second condition fires if the node that made the backups is gone.
@@ -154,7 +154,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last backup of {{ $labels.job }} is old, lacks groups, or is unconfirmed."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetbackup
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetbackup
 
       - alert: RaftfleetProblem
         expr: max by (job, kind) (raftfleet_problems{kind!~"starting|calls_failing|effect_stuck|timers_late|message_waiting|transaction_waiting|memory_short|disk_full|node_slow|certificate|releases_differ|backup_.+"}) > 0
@@ -162,7 +162,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} has had a problem for 30 minutes: {{ $labels.kind }}."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetproblem
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetproblem
 
       - alert: RaftfleetTwoVersions
         expr: count by (job) (count by (job, version) (raftfleet_build_info)) > 1
@@ -170,4 +170,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The nodes of {{ $labels.job }} have run {{ $value }} versions for six hours."
-          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleettwoversions
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleettwoversions

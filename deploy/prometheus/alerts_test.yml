@@ -119,11 +119,11 @@ tests:
           - exp_labels: {job: shop, severity: critical}
             exp_annotations:
               summary: 3 groups of shop have no leader and answer no calls.
-              runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetgroupswithoutleader
+              runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetgroupswithoutleader
       - alertname: RaftfleetCallsFail
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: shop, severity: critical}
             exp_annotations:
               summary: 10% of the calls in shop get no answer.
-              runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetcallsfail
+              runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetcallsfail

@@ -41,7 +41,7 @@ var learnPages = part{
 	elsewhere: []string{
 		"docs/learn/tutorial.md",         // see TestTutorial
 		"docs/learn/tutorial-operate.md", // likewise
-		"docs/performance.md",            // measures for an hour; cmd/fleetbench checks the flags
+		"docs/reference/performance.md",            // measures for an hour; cmd/fleetbench checks the flags
 		"CONTRIBUTING.md",                // .ci/run and .ci/search run its commands
 		"ARCHITECTURE.md",                // names commands, and tells nobody to run them
 	},

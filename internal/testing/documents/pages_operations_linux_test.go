@@ -18,7 +18,7 @@ var operationPages = part{
 			{path: "docs/operations/placement.md"},
 			{path: "docs/operations/replace.md"},
 			{path: "docs/operations/regions.md"},
-			{path: "docs/alerts.md"},
+			{path: "docs/operations/alerts.md"},
 			{path: "docs/operations/console.md"},
 			{path: "docs/operations/inspect.md"},
 			{path: "docs/operations/indexes.md"},

@@ -4,8 +4,8 @@ package documents
 var referencePages = part{
 	machines: map[string][]page{
 		"reference": {
-			{path: "docs/releases.md", start: "nodes a b c; settled a b c"},
-			{path: "docs/older-releases.md"},
+			{path: "docs/operations/upgrading.md", start: "nodes a b c; settled a b c"},
+			{path: "docs/operations/older-releases.md"},
 			{path: "docs/reference/guarantees.md"},
 			{path: "docs/reference/limits.md"},
 		},
@@ -13,7 +13,7 @@ var referencePages = part{
 	notRun: map[string][]string{
 		"only names a command": {
 			"fleetctl catalog recover", "fleetctl group add", "fleetctl group recover", "fleetctl group show", "fleetctl node check",
-			"fleetctl node drain", "fleetctl node forget", "fleetctl log", "fleetd run", "go mod tidy",
+			"fleetctl node drain", "fleetctl node forget", "go mod tidy",
 		},
 	},
 	elsewhere: []string{"CHANGELOG.md"}, // it names commands, and tells nobody to run them

@@ -1,9 +1,9 @@
 //go:build ignore
 
 // Picture runs the demo, asks a node for its status after the crash, and draws what both
-// printed as docs/demo.svg for README.md. It needs script(1) of util-linux:
+// printed as docs/images/demo.svg for README.md. It needs script(1) of util-linux:
 //
-//	go run docs/picture.go
+//	go run docs/images/picture.go
 package main
 
 import (
@@ -52,7 +52,7 @@ func main() {
 		[]string{"$ go run ./cmd/fleetd demo --groups 1000", "  …"}, lines[table:table+2], lines[crash-1:],
 		[]string{"", "$ fleetctl status      # in another terminal, just after the crash", "  …"}, status[nodes:nodes+7],
 	)
-	if err := os.WriteFile("docs/demo.svg", []byte(draw(shown)), 0o644); err != nil {
+	if err := os.WriteFile("docs/images/demo.svg", []byte(draw(shown)), 0o644); err != nil {
 		log.Fatal(err)
 	}
 }
