@@ -63,10 +63,12 @@ func TestMistakesOfCallersAreNoFailedCalls(t *testing.T) {
 }
 
 // Backups to S3 need root certificates, and fleetctl needs a temporary directory, also where the root file system is read-only.
+// The image also carries the licenses of what it links.
 func TestContainersHaveRootCertificatesAndATemporaryDirectory(t *testing.T) {
 	for _, c := range []struct{ file, pattern string }{
 		{"Containerfile", `(?s)\nFROM scratch\n.*\nCOPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/\n`},
 		{"Containerfile", `(?s)chmod 1777 /out/root/tmp\n.*\nFROM scratch\n.*\nCOPY --from=build /out/root/ /\n`},
+		{"Containerfile", `(?s)\.ci/licenses /out/licenses .*\nFROM scratch\n.*\nCOPY --from=build /out/licenses /licenses\n`},
 		{"compose/compose.yaml", `read_only: true\n  tmpfs: \["/tmp:`},
 		{"kubernetes/fleetd.yaml", `(?s)\{name: tmp, mountPath: /tmp\}.*\{name: tmp, emptyDir: `},
 	} {
