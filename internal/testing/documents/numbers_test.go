@@ -36,7 +36,7 @@ var numbers = []struct{ document, source string }{
 	{"aborted after 30 s without progress", "c.stall, 30*time.Second"},
 	{"segments are 16 MiB", "maxSegmentBytes = 16 << 20"},
 	{"Up to N/2 groups (or 4, if that is more) move", "return max(4, nodes/2)"},
-	{"more than 20% of all nodes", "Percent: 20"},
+	{"more than 20% of the fleet", "Percent: 20"},
 	{"A group stores at most 64 MiB of results", "maxAnswerBytes = 64 << 20 // all kept answers of a group"},
 	{"at most 16,384 commands in flight", "SlotBits = 14"},
 	{"at most 1,024 unknown outcomes", "maxRetained = 1024"},

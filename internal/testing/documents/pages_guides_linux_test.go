@@ -38,11 +38,9 @@ var guidePages = part{
 		},
 		"calls a type that the reader has written": {
 			"fleetctl watch room/42 users --type room",
-			"curl -N 'http://127.0.0.1:7900/v1/types/room/groups/room%2F42/watch/users'",
 		},
 	},
 	elsewhere: []string{
-		"docs/guides/client.md", // measures; cmd/fleetbench checks the flags
 		"examples/shop/main.go", // its own test runs it with these flags and requests
 	},
 }

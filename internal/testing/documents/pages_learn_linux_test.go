@@ -8,13 +8,12 @@ var learnPages = part{
 			{path: "examples/rooms/main.go"},
 			{path: "TESTING.md"},
 			{path: "docs/README.md", start: "nodes a b c; fleetctl group add orders --type counter -y; settled a b c"},
-			{path: "docs/learn/faq.md"},
 			{path: "docs/learn/coming-from.md"},
 		},
 	},
 	notRun: map[string][]string{
 		"only names a command, or leaves something to fill in": {
-			"fleetctl backup create FILE", "fleetd run --backup-dir DIR", "fleetctl log inspect DIR",
+			"fleetctl log inspect DIR",
 			"fleetctl group show", "fleetctl group recover", "go test ./PACKAGE",
 			"go test -run '^$' -fuzz '^NAME$' -fuzztime 1000000x ./PACKAGE", "go run ./cmd/fleetsim --seed N …",
 		},
@@ -41,7 +40,7 @@ var learnPages = part{
 	elsewhere: []string{
 		"docs/learn/tutorial.md",         // see TestTutorial
 		"docs/learn/tutorial-operate.md", // likewise
-		"docs/reference/performance.md",            // measures for an hour; cmd/fleetbench checks the flags
+		"docs/reference/performance.md",  // measures for an hour; cmd/fleetbench checks the flags
 		"CONTRIBUTING.md",                // .ci/run and .ci/search run its commands
 		"ARCHITECTURE.md",                // names commands, and tells nobody to run them
 	},

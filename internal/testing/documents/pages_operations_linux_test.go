@@ -89,7 +89,7 @@ var operationPages = part{
 	},
 	notRun: map[string][]string{
 		"only names a command, or leaves something to fill in": {
-			"fleetctl certs", "fleetctl group rm", "fleetctl group show", "fleetctl archive rm NAME",
+			"fleetctl certs", "fleetctl group show", "fleetctl archive rm NAME",
 			"fleetctl sql", "fleetctl export", "fleetctl import", "fleetctl row", "fleetctl index",
 			"fleetctl --addr https://HOST/fleet --token-file secrets/admin.token doctor",
 		},

@@ -12,7 +12,7 @@ var referencePages = part{
 	},
 	notRun: map[string][]string{
 		"only names a command": {
-			"fleetctl catalog recover", "fleetctl group add", "fleetctl group recover", "fleetctl group show", "fleetctl node check",
+			"fleetctl group add", "fleetctl group recover", "fleetctl group show", "fleetctl node check",
 			"fleetctl node drain", "fleetctl node forget", "go mod tidy",
 		},
 	},
