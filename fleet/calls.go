@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/node/metrics"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
@@ -25,6 +26,7 @@ import (
 // returned it, and otherwise a *group.CallError. While the fleet is overloaded, calls are refused at once: see
 // Config.OverloadDelay.
 func (n *Node) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
+	n.noteStray(name, command, opts)
 	began := n.exec.Now()
 	place, err := n.admit(ctx, began, "command", name, opts, &n.metrics.Command)
 	if err != nil {
@@ -46,6 +48,7 @@ func (n *Node) Commands(ctx context.Context, name string, commands [][]byte, opt
 	if len(commands) == 0 {
 		return []group.Result[[]byte]{}
 	}
+	n.noteStray(name, nil, opts)
 	place, err := n.admit(ctx, began, "command", name, opts, &n.metrics.Command)
 	if err != nil {
 		return slices.Repeat([]group.Result[[]byte]{{Err: err}}, len(commands))
@@ -64,6 +67,7 @@ func (n *Node) Commands(ctx context.Context, name string, commands [][]byte, opt
 // command that was acknowledged before the query began. Options can ask for less. The query is tried again until ctx
 // ends or, if ctx has no deadline, until Config.CallTimeout is over.
 func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	stray.Read(ctx, name)
 	began := n.exec.Now()
 	place, err := n.admit(ctx, began, "query", name, nil, &n.metrics.Query)
 	if err != nil {
@@ -80,6 +84,14 @@ func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...gro
 	n.outcomes.Count(name, began, err)
 	n.countReader(name, opts, err)
 	return result, err
+}
+
+// noteStray warns about a command that must wait for the transaction function that sends it.
+func (n *Node) noteStray(name string, command []byte, opts []group.CallOption) {
+	if held := stray.Command(name, command, opts); held != "" {
+		n.log.Warn("a transaction function sends a command through the node, so it is applied in each run: pass tx instead",
+			"group", held)
+	}
 }
 
 // admit refuses a call while the fleet is overloaded, see Config.OverloadDelay. Without an error, call leave when the call has ended.
@@ -112,6 +124,7 @@ func (n *Node) leave(place *admission.Slot, began time.Time, err error) time.Dur
 func (n *Node) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
 	answers := n.router.Watch(ctx, name, query, opts...)
 	return func(yield func([]byte, error) bool) {
+		stray.Read(ctx, name)
 		began, first := n.exec.Now(), true
 		for answer, err := range answers {
 			if first || err != nil && ctx.Err() == nil { // a watch is one call, and should end with its context

@@ -21,14 +21,16 @@ type Action[S, A any] struct {
 	mustBeOpen func()
 }
 
-// Effect adds an action to a type. Commands must not act on the world themselves, since every replica applies them; they call
-// [Action.Do] instead. fn then runs on the node that leads the group, after the command is committed.
+// Effect adds an action to a type. Commands must not act on the world themselves, since they may run more than once
+// or without being committed; they call [Action.Do] instead. fn then runs on the node that leads the group, after the
+// command is committed.
 //
 // fn runs at least once. It is called again, after a pause that grows to about 1 min, until it returns nil or a command cancels it,
 // and also after a change of the leader or a restart. The id is the same in all these calls, and no other effect has it: pass
 // it on to whoever must not act twice. The context ends when the effect is canceled or the node stops leading; two nodes may
-// run the same effect for a short time. fn may call groups through the [Caller]. [AttemptOf] tells it for how long it has tried, and
-// [Operation.GiveUp] ends the effect with a command.
+// run the same effect for a short time. fn may call groups through the [Caller]. [NameOf] tells it the name of its
+// group, and [AttemptOf] for how long it has tried. [Operation.Finish] hands its result to a command, and
+// [Operation.GiveUp] its failure.
 //
 // A node runs 256 effects of an action at a time, and groups take turns. Beyond these, each group can run 4, up to 1024 in all. Others wait,
 // so fn should give up when nobody answers: see [Action.Timeout].

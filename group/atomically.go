@@ -33,6 +33,10 @@ import (
 // tx. A run that will be repeated may see objects at different moments, and its calls may fail. Its value, error or panic never reaches the caller.
 // A command that returns an error changes nothing, and fn may go on after it. Only [ErrWrongType] always fails the transaction.
 //
+// A call that fn makes through the node or client instead of tx is no part of the transaction: it is applied at once,
+// and again in each run. If such commands cause a conflict in three runs that hold their object, Atomically fails
+// with [ErrInvalidArgument], and the node logs a warning. In tests, grouptest.RequireTx reports every such call.
+//
 // An operation whose answer depends on [Meta].Time may commit with the time of its call, and not that of the commit.
 // The object has then had no other command in between, so its time never goes back.
 //
@@ -122,7 +126,7 @@ func atomically[R any](ctx context.Context, c Caller, under *StoredKey, fn func(
 		}
 		return value, explainAttempt("transaction", "", err)
 	}
-	f := txfunc.Function{Fleet: functionFleet{c}, Key: key, Body: func(a *txfunc.Attempt) ([]byte, error) {
+	f := txfunc.Function{Fleet: functionFleet{c}, Key: key, Watched: true, Body: func(a *txfunc.Attempt) ([]byte, error) {
 		if value, own = fn(&transaction{a, c}); own != nil || format == nil {
 			return nil, own
 		}
@@ -191,6 +195,15 @@ func explainFunction(err error) error {
 		failed.Outcome, failed.Err = Final, ErrKeyReused
 	} else if gaveUp.Err == txfunc.ErrTooSlow {
 		failed.Err = fmt.Errorf("%w: %v", ErrAborted, gaveUp.Err)
+	}
+	if gaveUp.Stray != "" {
+		if gaveUp.Err == txfunc.ErrStrayCalls {
+			failed.Err = fmt.Errorf("%w: %v", ErrInvalidArgument, gaveUp.Err)
+		}
+		failed.Outcome, failed.Attempts = Final, gaveUp.Conflicts
+		failed.Err = fmt.Errorf("%w; its function sends commands to %q through the node or client, and these are applied "+
+			"again in each run: pass tx instead", failed.Err, gaveUp.Stray)
+		return failed
 	}
 	if gaveUp.Overran {
 		failed.Err = fmt.Errorf("%w; a function can hold its objects for %v in total, "+

@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/txfunc"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
@@ -48,7 +50,7 @@ func (t *transaction) Query(ctx context.Context, group string, query []byte, opt
 	if err := t.attempt.Usable(); err != nil {
 		return nil, explainAttempt("query", group, err)
 	}
-	return t.outside.Query(ctx, group, query, opts...) // the past does not change
+	return t.outside.Query(stray.Own(ctx), group, query, opts...) // the past does not change
 }
 
 func (t *transaction) Watch(_ context.Context, group string, _ []byte, _ ...CallOption) iter.Seq2[[]byte, error] {
@@ -66,7 +68,8 @@ func (t *transaction) call(ctx context.Context, op, group string, body []byte, o
 	case o.Type == "":
 		return nil, misuse(op, group, "a transaction can call only the operations of a type")
 	}
-	a, err := t.attempt.Call(ctx, txfunc.Object{Name: group, Type: o.Type, OnDemand: o.OnDemand}, op == "query", bytes.Clone(body))
+	to := txfunc.Object{Name: group, Type: o.Type, OnDemand: cmp.Or(o.OnDemand, o.Withheld)}
+	a, err := t.attempt.Call(ctx, to, op == "query", bytes.Clone(body))
 	if call, is := err.(*CallError); is && call.Op == "query" {
 		call.Op = op
 	}
@@ -139,7 +142,7 @@ func explainAttempt(op, group string, err error) error {
 type functionFleet struct{ Caller }
 
 func (f functionFleet) Try(ctx context.Context, to txfunc.Object, t typedef.Trial) (typedef.TrialAnswer, error) {
-	answer, err := f.Query(ctx, to.Name, t.Query(), func(o calloption.Options) calloption.Options {
+	answer, err := f.Query(stray.Own(ctx), to.Name, t.Query(), func(o calloption.Options) calloption.Options {
 		o.Type, o.OnDemand = to.Type, to.OnDemand
 		return o
 	})
@@ -156,7 +159,7 @@ func (f functionFleet) Try(ctx context.Context, to txfunc.Object, t typedef.Tria
 }
 
 func (f functionFleet) ReadIndex(ctx context.Context, read *globalindex.Read) (globalindex.Result, error) {
-	return readIndex(ctx, f.Caller, read)
+	return readIndex(stray.Own(ctx), f.Caller, read)
 }
 
 // explainTrial says what it means that a group takes a trial for an ordinary query, which only a node of an earlier release does.

@@ -34,16 +34,41 @@ func AttemptOf(ctx context.Context) Attempt { return Attempt(typedef.AttemptOf(c
 // Until the command is committed, the effect is pending and can be tried again, for example by the next leader. The attempt counts as an ordinary failure if the
 // command fails in an object, if a member's build lacks it in a state machine, if it belongs to another type, or until an upgrade from release 3 is complete. In a state
 // machine, an error of the command is only logged.
-func (o *Operation[S, A, R]) GiveUp(arg A) error {
+func (o *Operation[S, A, R]) GiveUp(arg A) error { return o.endEffect(&arg, false) }
+
+// Finish hands the result of an [Effect] to this command. The function of the effect must return what Finish returns.
+// Its group then removes the effect and runs the command, both in one step.
+//
+//	receipt, err := bank.Charge(ctx, id, cents)
+//	if err != nil {
+//		return err
+//	}
+//	return paid.Finish(receipt)
+//
+// The rules of [Operation.GiveUp] apply: the command is applied exactly once, and not at all if the effect was
+// canceled or replaced. If the command returns an error in an object, the effect runs again with the same id. So let
+// the command record a result that it cannot use, instead of rejecting it.
+func (o *Operation[S, A, R]) Finish(arg A) error { return o.endEffect(&arg, true) }
+
+// Finish is [Operation.Finish] without an argument.
+func (o *Operation0[S, R]) Finish() error { return o.with.Finish(None{}) }
+
+func (o *Operation[S, A, R]) endEffect(arg *A, finished bool) error {
+	end := &typedef.GiveUp{Type: o.definition.name, Command: appendOperation(nil, o.info.Name), Finished: finished}
 	if o.info.Query {
-		return fmt.Errorf("give up into %s: %w: it is a query", o.info.Name, ErrInvalidArgument)
+		return fmt.Errorf("%v: %w: it is a query", end, ErrInvalidArgument)
 	}
-	b, err := o.argument.Append(appendOperation(nil, o.info.Name), &arg)
+	command, err := o.argument.Append(end.Command, arg)
 	if err != nil {
-		return fmt.Errorf("give up into %s: %w: %w", o.info.Name, ErrInvalidArgument, err)
+		return fmt.Errorf("%v: %w: %w", end, ErrInvalidArgument, err)
 	}
-	return &typedef.GiveUp{Type: o.definition.name, Command: b}
+	end.Command = command
+	return end
 }
+
+// NameOf returns the name of the group whose [Effect] or [Consumer] got ctx. After a restore under another name, it
+// is the new one. For other contexts it returns "".
+func NameOf(ctx context.Context) string { return typedef.GroupOf(ctx) }
 
 // checkGiveUp returns the error of an action. If that gives up into a command of another type, it becomes an ordinary failure.
 func checkGiveUp(err error, typeName string) error {

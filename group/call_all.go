@@ -39,7 +39,7 @@ func (o *Operation[S, A, R]) CallAll(ctx context.Context, c Caller, group string
 	if o.info.Query {
 		stopped = fmt.Errorf("%s of group %q is a query, and CallAll takes only commands: %w", o.info.Name, group, ErrInvalidArgument)
 	}
-	opts = slices.Concat(opts, o.definition.typed)
+	opts = slices.Concat(opts, o.options())
 	var commands [][]byte
 	var at []int // of each command, its place in args
 	for next := 0; next < len(args); {

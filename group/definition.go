@@ -25,6 +25,7 @@ type Definition[S any] struct {
 	codec           *codec.Codec  // of snapshots; nil if *S is a Snapshotter
 	version         int           // of S, see Migrate
 	typed           []CallOption  // of every call
+	existing        []CallOption  // of commands that create nothing; nil unless the type has one that Creates
 	removeAfter     time.Duration // see OnDemand
 	maxGroups       int           // see OnDemand
 	nearCallers     bool          // see LeadNearCallers

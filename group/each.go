@@ -84,6 +84,7 @@ func (o *Operation[S, A, R]) Each(ctx context.Context, c Caller, f Filter, arg A
 			Ask: func(ctx context.Context, name string) (R, bool, error) {
 				answer, err := c.Query(ctx, name, query, opts...)
 				gone := errors.Is(err, ErrNoGroup) || errors.Is(err, ErrWrongType) // before decode: a query may return these itself
+				gone = gone || o.needsObject() && errors.Is(err, ErrNotFound)
 				result, err := o.decode(name, answer, err)
 				return result, !gone, err
 			},

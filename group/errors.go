@@ -77,6 +77,14 @@ var (
 	ErrIndexNotReady = tables.ErrIndexNotReady
 )
 
+// Answers of the objects of a type that declares which commands create them. They come in a [MachineError].
+var (
+	// ErrNotFound means that no command has created the object, or that it has ended; see [Operation.Creates].
+	ErrNotFound = errors.New("the object was not found: check its name, or create it first")
+	// ErrExists means that a command declared with [Operation.CreatesNew] has found its object.
+	ErrExists = errors.New("the object exists already: choose another name")
+)
+
 // Answers of tables and streams. If an operation returns one, errors.Is finds it in the caller's [MachineError].
 var (
 	// ErrDuplicate means that another row has the key, in a unique index or for [Rows.Insert]. The text names the table and the index.
@@ -94,7 +102,8 @@ var (
 type Outcome uint8
 
 const (
-	// Unknown: the command may have been applied, or may still be. Repeat it only with its [CommandID].
+	// Unknown: the command may have been applied, or may still be. Repeat it only with the same idempotency key
+	// (see [WithKey]), or with its [CommandID].
 	Unknown Outcome = iota
 	// NotProposed: the command was not and will not be applied. It can be sent again.
 	NotProposed

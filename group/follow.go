@@ -117,7 +117,7 @@ func follow[T any](ends iter.Seq2[Position, error], from Position, read func(aft
 					break
 				}
 			}
-			if errors.Is(err, ErrNoGroup) && after != (Position{}) {
+			if matchesAny(err, ErrNoGroup, ErrNotFound) && after != (Position{}) {
 				err = fmt.Errorf("%w: %w", err, ErrStreamBroken)
 			}
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 )
 
 // decodeHits returns the hits whose rows still have their keys.
@@ -68,7 +69,7 @@ func (x *GlobalIndexOf[K, R]) shapeIn(ctx context.Context, c Caller) (globalinde
 // describe asks how the fleet has recorded the index. The answer has no data, so it is no part of a transaction.
 func (x *GlobalIndexOf[K, R]) describe(ctx context.Context, c Caller, fresh bool) (globalindex.Written, error) {
 	if tx, inside := c.(*transaction); inside {
-		c = tx.outside
+		ctx, c = stray.Own(ctx), tx.outside
 	}
 	result, err := readIndex(ctx, c,
 		&globalindex.Read{Verb: globalindex.Describe, Type: x.source.typeName, Shape: x.declared().Shape, Fresh: fresh})

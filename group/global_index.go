@@ -81,6 +81,9 @@ func GlobalMultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, ke
 
 // GlobalStateIndex is [GlobalIndex] for the states of a type of objects. An object is in it from its first successful command until it ends. The key is
 // checked after the command's function has returned, so a duplicate fails the whole command with [ErrDuplicate].
+//
+// An empty key is a key like any other, so only one object can have it in a unique index. If the field is optional or
+// is set later, leave such objects out with [GlobalIndexOf.Where].
 func GlobalStateIndex[K, S any](d *Definition[S], name string, key func(S) K) *GlobalIndexOf[K, S] {
 	return addGlobalIndex(d.indexSource(), name, &GlobalIndexOf[K, S]{key: key})
 }
@@ -196,6 +199,8 @@ func (x *GlobalIndexOf[K, R]) Dropped() *GlobalIndexOf[K, R] {
 
 func (x *GlobalIndexOf[K, R]) declare() *globalindex.Declared {
 	d := &globalindex.Declared{Spec: x.spec, KeyFromJSON: x.keyFromJSON, Multi: x.multi != nil}
+	var empty K
+	d.EmptyKey = x.format.Encode(empty)
 	x.stored = x.source.rows()
 	x.stored.SetForms(d, x.version, x.since, x.keysOf)
 	if o := calloption.Resolve(x.source.all.options()).OnDemand; o != nil {

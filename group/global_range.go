@@ -130,10 +130,29 @@ func (r GlobalRange[K, R]) All(ctx context.Context, c Caller) iter.Seq2[Hit[R], 
 	return r.inPages(ctx, c, 16)
 }
 
+// Count returns the number of rows that [GlobalRange.All] would yield. It reads each of them, so it takes as long,
+// and a range with many thousands of rows is better counted by your own commands.
+//
+// The count is exact if the range does not change meanwhile, and the index has caught up. Otherwise it may lack the
+// newest rows of an index that lags, and a row whose key changes during the call may be counted twice or not at all.
+// So do not enforce a limit with it. It fails like [GlobalRange.Page].
+func (r GlobalRange[K, R]) Count(ctx context.Context, c Caller) (int, error) {
+	count := 0
+	for _, err := range r.inPages(ctx, c, largestPage) {
+		if err != nil {
+			return 0, err
+		}
+		count++
+	}
+	return count, nil
+}
+
+const largestPage = 512
+
 // inPages doubles the size of its pages, since each row costs a read and many loops end early.
 func (r GlobalRange[K, R]) inPages(ctx context.Context, c Caller, size int) iter.Seq2[Hit[R], error] {
 	return func(yield func(Hit[R], error) bool) {
-		for rest, cursor := r, ""; ; rest.including, size = nil, min(2*size, 512) {
+		for rest, cursor := r, ""; ; rest.including, size = nil, min(2*size, largestPage) {
 			page, err := rest.Page(ctx, c, cursor, size)
 			if err != nil {
 				yield(Hit[R]{}, err)

@@ -39,7 +39,6 @@ func describeJSON(t reflect.Type) string {
 type jsonType interface {
 	operationNamed(name string) operation // nil if there is none
 	describe() []OperationInfo
-	options() []CallOption // of every call
 }
 
 func (d *Definition[S]) operationNamed(name string) operation {
@@ -48,8 +47,6 @@ func (d *Definition[S]) operationNamed(name string) operation {
 	}
 	return nil
 }
-
-func (d *Definition[S]) options() []CallOption { return d.typed }
 
 func (d *Definition[S]) describe() []OperationInfo {
 	list := make([]OperationInfo, 0, len(d.operations))
@@ -84,7 +81,7 @@ func CallJSON(ctx context.Context, c Caller, t Type, group, op string, body []by
 	if query {
 		send = c.Query
 	}
-	answer, err := send(ctx, group, request, slices.Concat(opts, t.(jsonType).options())...)
+	answer, err := send(ctx, group, request, slices.Concat(opts, o.options())...)
 	if err != nil {
 		return nil, o.explain(err)
 	}

@@ -23,7 +23,7 @@ type Meta struct {
 	// entry.
 	Index uint64
 	// Time is when the leader received the command, by the median clock of the nodes that it hears. It never decreases, and
-	// commands may share it.
+	// commands may share it. In a query it is the time of the last entry, which may be long ago: use [Meta.Now] there.
 	Time time.Time
 	// Behavior is the version of the type's behavior that the group has switched to, see [Definition.Behavior]. It never decreases.
 	Behavior int
@@ -32,6 +32,23 @@ type Meta struct {
 
 	typeName string     // of the command that runs now
 	slot     `yaml:"-"` // has the rest of that command or query; YAML libraries would panic on an unexported embedded field
+}
+
+// Now returns the fleet's current time, in UTC. Use it wherever an answer depends on the time, such as for a session
+// that expires. It is never before Time.
+//
+//   - In a command, and in any call of a transaction, it is Time.
+//   - In a query, it is the clock at this moment. Two nodes may differ by a little.
+//   - In a watch, it is the time at which the result was computed. That happens after each change of the group, and the
+//     first result is at most a second old. To notify watchers at a certain time, let a timer change the state.
+//   - In a query with [AsOf], it is the time that is read.
+func (m Meta) Now() time.Time {
+	if clock := typedef.ViewOf(&m.slot).Clock; clock != nil {
+		if now := (*clock)(); now.After(m.Time) {
+			return now.UTC()
+		}
+	}
+	return m.Time
 }
 
 type slot = typedef.Slot

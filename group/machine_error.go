@@ -99,6 +99,7 @@ var libraryErrors = [...]error{
 	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
 	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
 	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace, ErrTablesFull, ErrNoHistory,
+	ErrNotFound, ErrExists,
 }
 
 func init() {
@@ -113,6 +114,6 @@ func init() {
 		"ErrCannotEncode": ErrCannotEncode, "ErrStateMismatch": ErrStateMismatch, "ErrTablesFull": ErrTablesFull,
 		"ErrNoMemory": ErrNoMemory, "ErrNoSpace": ErrNoSpace, "ErrIndexNotReady": ErrIndexNotReady,
 		"ErrDuplicate": ErrDuplicate, "ErrTableLimit": ErrTableLimit, "ErrTrimmed": ErrTrimmed,
-		"ErrStreamBroken": ErrStreamBroken, "ErrNoHistory": ErrNoHistory,
+		"ErrStreamBroken": ErrStreamBroken, "ErrNoHistory": ErrNoHistory, "ErrNotFound": ErrNotFound, "ErrExists": ErrExists,
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // OnDemand says how the groups of a type are created and end, see [Definition.OnDemand].
@@ -38,6 +39,10 @@ const (
 // one. A command that would create more than [OnDemand].MaxGroups groups fails with [ErrTooManyGroups]. A group that was removed
 // with fleet.Keep is not created until its archive is restored or dropped.
 //
+// If callers choose the names, declare which commands create an object, see [Operation.Creates]. Otherwise any failed
+// command with an idempotency key leaves a group behind that stores the error, until [OnDemand].MaxLingering is
+// reached.
+//
 // A command that meets a group which has just ended goes to the next group of the name. A command that may have been applied
 // in the old group is never applied in the next one.
 //
@@ -54,7 +59,9 @@ func (d *Definition[S]) OnDemand(o OnDemand) *Definition[S] {
 		Replicas: o.Replicas, MaxGroups: o.MaxGroups, MaxLingering: o.MaxLingering, Require: o.Placement.Require, PreferLeader: o.Placement.PreferLeader,
 		Object: d.object,
 		Query: func(name string, now time.Time, query []byte) ([]byte, error) {
-			result, err := d.NewMachine().(*stateMachine[S]).QueryWith(Meta{Name: name, Time: now, Behavior: d.behavior}, query)
+			meta := Meta{Name: name, Time: now, Behavior: d.behavior}
+			typedef.SetView(&meta, typedef.View{Blank: true})
+			result, err := d.NewMachine().(*stateMachine[S]).QueryWith(meta, query)
 			if err != nil { // if a method of the error panics, that must count as a panic of the query
 				_, _ = err.Error(), errors.Is(err, ErrPanicked)
 			}

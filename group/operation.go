@@ -29,6 +29,7 @@ type Operation[S, A, R any] struct {
 	argument, result *codec.Codec
 	bit              uint64 // see stateMachine.ran
 	frees            bool   // see FreesSpace
+	creation         creation
 }
 
 // Command adds a command to a type. fn may change the state. The caller gets its result, or its error as a [MachineError]. In an
@@ -52,8 +53,8 @@ func Query[S, A, R any](d *Definition[S], name string, fn func(*S, A) (R, error)
 	return newOperation(d, name, true, withoutMeta(fn))
 }
 
-// QueryWithMeta is [Query] for a function that needs a [Meta], usually to read tables and streams. The time in the Meta is
-// that of the group's last log entry, so in an idle group it may be long ago.
+// QueryWithMeta is [Query] for a function that needs a [Meta], usually to read tables and streams. Use [Meta.Now] for
+// the current time: [Meta].Time is that of the group's last log entry, so in an idle group it may be long ago.
 func QueryWithMeta[S, A, R any](d *Definition[S], name string, fn func(Meta, *S, A) (R, error)) *Operation[S, A, R] {
 	return newOperation(d, name, true, fn)
 }
@@ -103,9 +104,9 @@ func (o *Operation[S, A, R]) Call(ctx context.Context, c Caller, group string, a
 		return none, err
 	}
 	if len(opts) == 0 {
-		opts = o.definition.typed
+		opts = o.options()
 	} else {
-		opts = slices.Concat(opts, o.definition.typed)
+		opts = slices.Concat(opts, o.options())
 	}
 	send := c.Command
 	if o.info.Query {
@@ -146,6 +147,8 @@ type operation interface {
 	argumentFromJSON(ctx context.Context, body []byte) (payload []byte, err error)
 	resultToJSON(ctx context.Context, payload []byte) ([]byte, error)
 	explain(error) error
+	options() []CallOption
+	needsObject() bool
 }
 
 // stateOperation is an operation on a state of type S.
@@ -185,6 +188,9 @@ func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, e
 	if err := o.readArgument(payload, &arg, meta.Rules, meta.command().Strict); err != nil {
 		return nil, err
 	}
+	if err := o.checkExistence(&meta); err != nil {
+		return nil, err
+	}
 	result, err := o.fn(meta, state, arg)
 	if err != nil {
 		return nil, err
@@ -200,6 +206,7 @@ func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, e
 
 // explain adds to a machine's error the operation's name and the registered errors that it stands for.
 func (o *Operation[S, A, R]) explain(err error) error {
+	err = o.asNotFound(err)
 	id, registered := errorid.In(err), &o.definition.sentinels
 	if call, ok := err.(*CallError); ok && id != "" {
 		explained := *call

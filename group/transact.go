@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -104,7 +105,8 @@ func (e *StepError) Unwrap() error { return e.Err }
 //
 // A transaction usually locks all of its groups but one, and returns after two commits in a row. After a conflict it takes one more for each group.
 // The commands, timers and linearizable queries of a locked group wait. A step may run several times, and is applied at most once.
-// Groups of [OnDemand] types are created, also for a query or if the transaction fails.
+// Groups of [OnDemand] types are created, also for a query or if the transaction fails. If the type has commands
+// declared with [Operation.Creates], that happens only if one of them is the first step of its group.
 //
 // A transaction has at most 1024 steps on 64 groups. All steps together count as one command for [Config.MaxCommandBytes], and their results have at most 1 MiB.
 func Transact(ctx context.Context, c Caller, steps ...Step) error {
@@ -130,9 +132,13 @@ func transact(ctx context.Context, c Caller, key CallOption, steps []Step) (err 
 		return fmt.Errorf("%w: %w", ErrInvalidArgument, err)
 	}
 	answer, err := c.Command(ctx, all.Groups()[0], typedef.StepsFormat.Append(make([]byte, 0, 128*len(all)), all), key, asTransaction)
-	if call, ok := err.(*CallError); ok && errorid.In(err) != "" { // an operation has refused, and its type has the registered errors
+	// If an operation has refused, its type has the registered errors. The type also knows what a missing group means.
+	if call, ok := err.(*CallError); ok && (errorid.In(err) != "" || errors.Is(err, ErrNoGroup)) {
 		if i := slices.IndexFunc(all, func(s typedef.Step) bool { return s.Group == call.Group }); i >= 0 {
-			return steps[i].settle(nil, err)
+			err = steps[i].settle(nil, err)
+			if _, answered := err.(*MachineError); answered {
+				return &StepError{Step: i, Group: call.Group, Err: err}
+			}
 		}
 	}
 	if err != nil {

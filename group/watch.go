@@ -22,7 +22,10 @@ import (
 // [ErrNoGroup] when the group is removed, and the error of ctx.
 //
 // If the type is created on demand, see [Definition.OnDemand], the watch does not end with the group. It goes on in the next group of
-// the name. While there is none, it yields the result from the state of a new one.
+// the name. While there is none, it yields the result from the state of a new one, or [ErrNotFound]; see
+// [Operation.Creates].
+//
+// The passing of time alone does not run the query again, see [Meta.Now].
 func (o *Operation[S, A, R]) Watch(ctx context.Context, c Caller, group string, arg A) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
 		var none R
@@ -61,7 +64,7 @@ func WatchJSON(ctx context.Context, c Caller, t Type, group, op string, body []b
 			yield(nil, err)
 			return
 		}
-		for answer, err := range c.Watch(ctx, group, query, t.(jsonType).options()...) {
+		for answer, err := range c.Watch(ctx, group, query, o.options()...) {
 			var result []byte
 			if err != nil {
 				err = o.explain(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
@@ -26,6 +27,7 @@ const (
 // [group.Stale] and [group.AnyMember] is the node that the client asks: the leader, if the client knows it and has its address (but see
 // [Config].Zone). The query is tried again, at other nodes, until ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over.
 func (c *Client) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	stray.Read(ctx, name)
 	a, err := c.admit("query", name, nil)
 	if err != nil {
 		return nil, err

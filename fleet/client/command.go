@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -25,6 +26,7 @@ const (
 // ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over. All attempts have the same id or key, so it is applied at most
 // once. The error is a [group.MachineError] if the machine returned it, and otherwise a [group.CallError].
 func (c *Client) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
+	stray.Command(name, command, opts)
 	a, err := c.admit("command", name, opts)
 	if err != nil {
 		return nil, err
@@ -62,6 +64,7 @@ func (c *Client) Commands(ctx context.Context, name string, commands [][]byte, o
 	if len(commands) == 0 {
 		return []group.Result[[]byte]{}
 	}
+	stray.Command(name, nil, opts)
 	a, err := c.admit("command", name, nil)
 	if err != nil {
 		return slices.Repeat([]group.Result[[]byte]{{Err: err}}, len(commands))

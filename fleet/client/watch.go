@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -17,6 +18,7 @@ import (
 // Without a first answer within [Config].CallTimeout, it ends with an error. After that, it waits for as long as it takes.
 func (c *Client) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
+		stray.Read(ctx, name)
 		w := watcher{call: c.newCall("watch", callstream.Watch, name, query, opts), yield: yield}
 		if err := w.run(ctx); err != errLeft {
 			yield(nil, w.failed(err))

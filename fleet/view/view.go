@@ -351,7 +351,7 @@ type Problem struct {
 	// Kind is one of these:
 	// no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_isolated, link_broken, link_lossy,
 	// node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice,
-	// groups_limit,
+	// groups_limit, lingering_limit,
 	// groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ,
 	// effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed,
 	// removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, fleet_name_differs, join_list_outdated,

@@ -316,9 +316,10 @@ func (g *Group) fail(format string, args ...any) {
 
 // callSite returns the line of the test that called the group. Package testing would name a line of package group.
 func callSite() string {
-	const ours = "github.com/raftfleet/raftfleet/group"
+	ours := []string{"group.", "group/grouptest.", "fleet.", "fleet/client.", "internal/data/"}
 	for f := range callers() {
-		if !strings.HasPrefix(f.Function, ours+".") && !strings.HasPrefix(f.Function, ours+"/grouptest.") {
+		function, inModule := strings.CutPrefix(f.Function, "github.com/raftfleet/raftfleet/")
+		if !inModule || !slices.ContainsFunc(ours, func(prefix string) bool { return strings.HasPrefix(function, prefix) }) {
 			return fmt.Sprintf("%s:%d: ", filepath.Base(f.File), f.Line)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
@@ -22,7 +23,9 @@ func (g *Group) start(id ident.GroupID, machine group.Machine) {
 
 func (g *Group) newReplica(id ident.GroupID, machine group.Machine) *rsm.State {
 	r := new(rsm.State)
-	r.Init(program.Identity{Group: id, Type: g.typ, KnownRules: feature.Newest}, group.Config{}, 0, g.now.UnixNano())
+	identity := program.Identity{Group: id, Type: g.typ, KnownRules: feature.Newest}
+	identity.Now = new(func() time.Time { return g.now })
+	r.Init(identity, group.Config{}, 0, g.now.UnixNano())
 	if machine == nil {
 		r.Begin()
 	} else {

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -139,6 +140,7 @@ func (f *Fleet) Command(ctx context.Context, name string, command []byte, opts .
 		r := f.Commands(ctx, name, [][]byte{command}, opts...)[0]
 		return r.Value, r.Err
 	}
+	stray.Command(name, command, opts)
 	if err := refuseNested("transaction", name); err != nil {
 		return nil, err
 	}
@@ -149,6 +151,7 @@ func (f *Fleet) Command(ctx context.Context, name string, command []byte, opts .
 
 // Commands implements [group.Caller].
 func (f *Fleet) Commands(ctx context.Context, name string, commands [][]byte, opts ...group.CallOption) []group.Result[[]byte] {
+	stray.Command(name, nil, opts)
 	err := refuseNested("command", name)
 	if err == nil {
 		f.mu.Lock()
@@ -165,6 +168,7 @@ func (f *Fleet) Commands(ctx context.Context, name string, commands [][]byte, op
 
 // Query implements [group.Caller].
 func (f *Fleet) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	stray.Read(ctx, name)
 	if err := refuseNested("query", name); err != nil {
 		return nil, err
 	}
@@ -194,6 +198,7 @@ func (f *Fleet) query(ctx context.Context, name string, query []byte, opts ...gr
 func (f *Fleet) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		var g *Group
+		stray.Read(ctx, name)
 		err := refuseNested("watch", name)
 		if err == nil {
 			f.mu.Lock()
@@ -304,7 +309,7 @@ func (p *poster) WithTimeout(ctx context.Context, _ time.Duration) (context.Cont
 }
 
 func (p *poster) optionsFor(to coordinator.Address) calloption.Options {
-	if d := typedef.Of(p.types[to.Type]); d != nil && to.Create {
+	if d := typedef.Of(p.types[to.Type]); to.Creates(d) {
 		return calloption.Resolve(d.Options())
 	}
 	return calloption.Options{Type: to.Type}

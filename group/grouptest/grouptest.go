@@ -48,6 +48,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
@@ -190,6 +191,7 @@ func (g *Group) Command(ctx context.Context, name string, command []byte, opts .
 // Commands implements [group.Caller]. As in a fleet, the commands share entries of the log, and so their Meta.
 func (g *Group) Commands(ctx context.Context, name string, commands [][]byte, opts ...group.CallOption) []group.Result[[]byte] {
 	results := make([]group.Result[[]byte], len(commands))
+	stray.Command(name, nil, opts)
 	if err := refuseNested("command", name); err != nil {
 		for i := range results {
 			results[i].Err = err
@@ -278,6 +280,7 @@ func (g *Group) send(ctx context.Context, name string, commands [][]byte, open [
 
 // Query implements [group.Caller].
 func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	stray.Read(ctx, name)
 	if err := refuseNested("query", name); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -28,6 +29,7 @@ func (c tokenCaller) Command(ctx context.Context, name string, command []byte, o
 		r := c.Commands(ctx, name, [][]byte{command}, opts...)[0]
 		return r.Value, r.Err
 	}
+	stray.Command(name, command, opts)
 	if err := refuseNested("transaction", name); err != nil {
 		return nil, err
 	}

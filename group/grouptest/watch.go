@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -26,6 +27,7 @@ type watched struct {
 // Watch implements [group.Caller].
 func (g *Group) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
+		stray.Read(ctx, name)
 		if err := refuseNested("watch", name); err != nil {
 			yield(nil, err)
 			return

@@ -12,7 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-const groupsLimit = "groups_limit"
+const groupsLimit, lingeringLimit = "groups_limit", "lingering_limit"
 
 // isNearLimit reports whether 90% of a limit are used. A limit below 10 is most likely meant to be reached.
 func isNearLimit(used, limit int) bool { return limit >= 10 && used >= limit-limit/10 }
@@ -27,7 +27,17 @@ func capacityProblems(c *catalog.Machine, types map[string]group.Type) (out []vi
 		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(types)) {
-		if used, limit := c.NumCounted(name), maxGroupsOf(types[name]); isNearLimit(used, limit) {
+		limits := limitsOf(types[name])
+		if used := c.NumLingering(name); isNearLimit(used, limits.MaxLingering) && !c.History(name).Kept() {
+			out = append(out, view.Problem{
+				Kind: lingeringLimit, Thing: name,
+				Reason: fmt.Sprintf("%d groups of this type have ended or were never created, but still store idempotency keys "+
+					"or messages, and calls that create a group fail once there are %d", used, limits.MaxLingering),
+				Remedy: "declare which commands create an object with Creates, shorten KeepKeys, " +
+					"or raise MaxLingering in the type's OnDemand",
+			})
+		}
+		if used, limit := c.NumCounted(name), limits.MaxGroups; isNearLimit(used, limit) {
 			out = append(out, view.Problem{
 				Kind: groupsLimit, Thing: name,
 				Reason: fmt.Sprintf("this type has %d groups, and calls that create one fail once it has %d", used, limit),
@@ -38,11 +48,11 @@ func capacityProblems(c *catalog.Machine, types map[string]group.Type) (out []vi
 	return out
 }
 
-// maxGroupsOf returns 0 if a type has no limit.
-func maxGroupsOf(t group.Type) int {
+// limitsOf returns zeros if a type has no limits.
+func limitsOf(t group.Type) calloption.OnDemand {
 	d := typedef.Of(t)
 	if d == nil || !d.OnDemand() {
-		return 0
+		return calloption.OnDemand{}
 	}
-	return calloption.Resolve(d.Options()).OnDemand.MaxGroups
+	return *calloption.Resolve(d.Options()).OnDemand
 }

@@ -58,7 +58,7 @@ func (s *Scanner) newReader(p *relation.Part) (r reader) {
 // readUnused sends the state of a new group, for one that has no members yet.
 func (r *run) readUnused(ctx context.Context, g *pending) error {
 	i := slices.IndexFunc(g.Parts, func(i int) bool { return r.query.Parts[i].Table.Kind == relation.States })
-	if i < 0 {
+	if d := typedef.Of(r.Types[g.Type]); i < 0 || d != nil && d.NeedsCreation() {
 		return nil
 	}
 	part := g.Parts[i]

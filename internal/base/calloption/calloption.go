@@ -35,6 +35,9 @@ type Options struct {
 	Group ident.GroupID
 	// OnDemand is set if a command creates the group when there is none, and a query answers from a new state.
 	OnDemand *OnDemand
+	// Withheld replaces OnDemand for a command that must not create its object. A transaction function still needs it,
+	// because another of its commands may do so.
+	Withheld *OnDemand
 	// Key is the caller's name for a command, see group.WithKey. It is ignored by queries.
 	Key string
 	// Tentative says that the Key is to stay free if the command is in vain, see typedef.MarkInVain. The result is then empty. A node or group

@@ -79,6 +79,9 @@ type Declared struct {
 	// KeyFromJSON is for operators.
 	KeyFromJSON func(text []byte) ([]byte, error)
 
+	// EmptyKey is the encoded zero value of the key's type.
+	EmptyKey []byte
+
 	Version int
 	Multi   bool           // a row can have several keys
 	Rekeys  []int          // the versions whose migrations change the keys of made-up rows

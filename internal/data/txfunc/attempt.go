@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
@@ -33,6 +35,7 @@ type Attempt struct {
 	doomed   error // see Doom and Nest
 	twice    bool  // see typedef.TrialAnswer.Twice
 	over     bool
+	watch    *stray.Run
 }
 
 // A turn is a mutex that is held across calls. To wait for a channel does not stop the virtual time of a test, and can end with a context.
@@ -249,7 +252,7 @@ func (a *Attempt) run() (again bool, err error) {
 			}
 		}
 	}()
-	value, own := a.function.Body(a)
+	value, own := a.runBody()
 	returned = true
 	if a.close(); own == nil {
 		own = a.doomed
@@ -261,6 +264,21 @@ func (a *Attempt) run() (again bool, err error) {
 		return again, err
 	}
 	return false, a.unchecked(err, own)
+}
+
+func (a *Attempt) runBody() ([]byte, error) {
+	if a.function.Watched {
+		var held []string
+		for name, h := range a.holds {
+			if h.isActive() {
+				held = append(held, name)
+			}
+		}
+		slices.Sort(held)
+		a.watch = stray.Begin(held)
+		defer a.watch.End()
+	}
+	return a.function.Body(a)
 }
 
 // unchecked returns the error for a run of which nobody knows whether it has seen a consistent state. own is that of the function, or nil.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
@@ -72,6 +73,11 @@ type Function struct {
 	Key   *Key // may be nil
 	// Body runs the function once. With a Key, it returns the encoded value.
 	Body func(*Attempt) (value []byte, err error)
+	// Watched says that Body is the application's code, which may call objects outside the transaction. See package stray.
+	Watched bool
+
+	stray          string // a held object to which the function has sent such a command
+	strayConflicts int    // runs that have then had a conflict in that object
 
 	conflicts int
 	unique    uint64           // see nextHoldID
@@ -103,7 +109,8 @@ const (
 type GaveUp struct {
 	Object      string // may be empty if Err names one
 	Conflicts   int
-	Overran     bool // some of them came after a hold had ended
+	Overran     bool   // some of them came after a hold had ended
+	Stray       string // a held object that the function has called outside the transaction, or empty
 	Err         error
 	Unconfirmed error // what the last run has returned, if anything
 }
@@ -114,6 +121,12 @@ func (e *GaveUp) Unwrap() error { return e.Err }
 // ErrTooSlow ends a function that has twice used all the time of its holds, and has then had a conflict.
 var ErrTooSlow = errors.New("its function takes too long for objects that other calls keep changing")
 
+// ErrStrayCalls ends a function that defeats its own holds, so that it cannot be sure to finish.
+var ErrStrayCalls = errors.New("the transaction keeps conflicting with its own calls")
+
+// maxStrayConflicts is more than 1, because a function may well change an object once in that way, and then commit.
+const maxStrayConflicts = 3
+
 // errRehearsed ends the first attempt in a fleet for tests.
 var errRehearsed = errors.New("the function runs once more")
 
@@ -121,7 +134,7 @@ var errRehearsed = errors.New("the function runs once more")
 func (f *Function) Run(ctx context.Context) (value []byte, stored bool, err error) {
 	value, stored, err = f.run(ctx)
 	if gaveUp, is := err.(*GaveUp); is {
-		gaveUp.Conflicts, gaveUp.Overran = f.conflicts, f.overruns > 0
+		gaveUp.Conflicts, gaveUp.Overran, gaveUp.Stray = f.conflicts, f.overruns > 0, f.stray
 	}
 	return value, stored, err
 }
@@ -139,6 +152,10 @@ func (f *Function) run(ctx context.Context) (value []byte, stored bool, err erro
 		}
 		a := &Attempt{function: f, ctx: ctx, mu: make(turn, 1), holding: f.patience <= 0}
 		again, err := a.run()
+		strays := a.watch.End()
+		if len(strays) > 0 {
+			f.stray = strays[0]
+		}
 		if !again {
 			return nil, false, err
 		}
@@ -149,6 +166,13 @@ func (f *Function) run(ctx context.Context) (value []byte, stored bool, err erro
 			}
 			f.learn(a, last)
 			f.report(last)
+			if slices.Contains(strays, last) {
+				f.stray = last
+				f.strayConflicts++
+			}
+			if f.strayConflicts == maxStrayConflicts {
+				return nil, false, &GaveUp{Object: last, Err: ErrStrayCalls}
+			}
 			if f.exhausted == 2 {
 				return nil, false, &GaveUp{Object: last, Err: ErrTooSlow}
 			}

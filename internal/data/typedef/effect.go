@@ -28,9 +28,16 @@ func AttemptOf(ctx context.Context) Attempt {
 type GiveUp struct {
 	Type    string // that has the command
 	Command []byte
+	// Finished says that the action has succeeded. That changes only the text.
+	Finished bool
 }
 
-func (g *GiveUp) Error() string { return "give up into " + Operation(g.Command) }
+func (g *GiveUp) Error() string {
+	if g.Finished {
+		return "finish with " + Operation(g.Command)
+	}
+	return "give up into " + Operation(g.Command)
+}
 
 type groupKey struct{}
 

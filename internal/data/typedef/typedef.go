@@ -48,6 +48,10 @@ type Definition interface {
 	RefusesAsOf() bool
 	// OnDemand reports whether a command creates its group.
 	OnDemand() bool
+	// NeedsCreation reports whether an object exists only after one of the commands that are declared to create it.
+	NeedsCreation() bool
+	// MayCreate is false for an operation that fails unless its object has been created.
+	MayCreate(operation string) bool
 	// Lease returns the LeaseDrift of new groups, 0 if the type leaves that to the node's defaults.
 	Lease() time.Duration
 	// Options returns those of every call.
@@ -123,7 +127,34 @@ type Command struct {
 }
 
 // A Slot holds the Command of a group.Meta, which embeds it. It has no exported field or method, so programs cannot use it.
-type Slot struct{ command Command }
+type Slot struct {
+	command Command
+	view    View
+}
+
+// A View is what an operation finds beside the state.
+type View struct {
+	// Blank says that no command has succeeded in the object.
+	Blank bool
+	// Clock returns the fleet's time. It is nil if the time in the Meta is the present for the operation. A function
+	// itself would keep programs from comparing two Metas.
+	Clock *func() time.Time
+}
+
+func (s *Slot) setView(v View) { s.view = v }
+
+// SetView puts a View into a *group.Meta.
+func SetView(meta interface{ setView(View) }, v View) { meta.setView(v) }
+
+// ViewOf returns the View in a Slot.
+func ViewOf(s *Slot) View { return s.view }
+
+// Uncreated is the error of an operation that did not run, because no command has created its object. An idempotency
+// key does not store it.
+type Uncreated struct{ Err error }
+
+func (e *Uncreated) Error() string { return e.Err.Error() }
+func (e *Uncreated) Unwrap() error { return e.Err }
 
 func (s *Slot) attach(c Command) { s.command = c }
 

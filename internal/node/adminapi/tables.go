@@ -69,6 +69,7 @@ var apiCodes = []struct {
 	{group.ErrDuplicate, "duplicate"}, {group.ErrTrimmed, "trimmed"}, {group.ErrStreamBroken, "stream_broken"},
 	{group.ErrStateMismatch, "state_mismatch"}, {group.ErrNoHistory, "no_history"}, {group.ErrTableLimit, "table_limit"},
 	{group.ErrNoMemory, "no_memory"}, {group.ErrNoSpace, "no_space"}, {group.ErrIndexNotReady, "index_not_ready"},
+	{group.ErrNotFound, "not_found"}, {group.ErrExists, "exists"},
 }
 
 func withCode(e *httpapi.Error) *httpapi.Error {

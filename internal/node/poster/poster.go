@@ -98,7 +98,7 @@ func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...p
 		bodies[i] = r.Encode()
 	}
 	o := calloption.Options{Request: true, Type: to.Type}
-	if t := p.Types[to.Type]; t != nil && to.Create {
+	if t := p.Types[to.Type]; t != nil && to.Creates(typedef.Of(t)) {
 		o.OnDemand = OnDemandOf(t)
 	}
 	unfit := o.OnDemand != nil && !o.OnDemand.Object && requests[0].Locks()

@@ -118,7 +118,7 @@ func (c *coordination) prepare(ctx context.Context, p *part, waits bool) error {
 	if p.steps[0].Role == typedef.Absent {
 		return c.confirmFacts(ctx, p)
 	}
-	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: true}, protocol.Prepare{
+	a, err := post(ctx, c.poster, addressOf(&p.steps[0], true), protocol.Prepare{
 		Transaction: c.lock.ID, Coordinator: c.name, NoWait: !waits, Replaces: protocol.HoldRef(p.steps[0].Hold),
 		Steps: typedef.StepsFormat.Append(nil, p.steps),
 	}.Request())

@@ -127,6 +127,8 @@ func transactDirectly(
 	return "", group.Result[protocol.Answer]{}
 }
 
-func typeOf(steps typedef.Steps, name string) string {
-	return steps[slices.IndexFunc(steps, func(s typedef.Step) bool { return s.Group == name })].Type
+func typeOf(steps typedef.Steps, name string) string { return firstStepOf(steps, name).Type }
+
+func firstStepOf(steps typedef.Steps, name string) *typedef.Step {
+	return &steps[slices.IndexFunc(steps, func(s typedef.Step) bool { return s.Group == name })]
 }

@@ -110,7 +110,7 @@ func (p *poll) reserveFor(ctx context.Context, name string) bool {
 // askAll leaves the transaction with the locks before the first conflict or up to the first failure, and with nothing after that.
 func (p *poll) askAll(ctx context.Context) {
 	p.round(ctx, p.ballots, func(ctx context.Context, b *ballot) {
-		_ = p.ask(ctx, b, Address{Name: b.Name}, p.Prepare(b.Name, false, false)) // any error is a conflict
+		_ = p.ask(ctx, b, false, p.Prepare(b.Name, false, false)) // any error is a conflict
 	})
 	last := slices.IndexFunc(p.ballots, func(b ballot) bool { return b.Token == 0 || b.failed })
 	if last < 0 {
@@ -145,7 +145,7 @@ func (p *poll) await(ctx context.Context, b *ballot, holdsOthers bool) *refusal 
 	}
 	ctx, cancel := p.poster.WithTimeout(ctx, StepTime(&p.Begin, b.Name))
 	defer cancel()
-	err := p.ask(ctx, b, Address{Name: b.Name, Create: b.Name < p.Coordinator}, p.Prepare(b.Name, true, holdsOthers || p.reserved))
+	err := p.ask(ctx, b, b.Name < p.Coordinator, p.Prepare(b.Name, true, holdsOthers || p.reserved))
 	switch {
 	case b.Token != 0:
 		return nil
@@ -156,8 +156,8 @@ func (p *poll) await(ctx context.Context, b *ballot, holdsOthers bool) *refusal 
 }
 
 // ask sends a prepare, and notes the vote if there is one.
-func (p *poll) ask(ctx context.Context, b *ballot, to Address, prepare protocol.Request) error {
-	to.Type = typeOf(p.Steps, b.Name)
+func (p *poll) ask(ctx context.Context, b *ballot, create bool, prepare protocol.Request) error {
+	to := addressOf(firstStepOf(p.Steps, b.Name), create)
 	prepare.SetTimeout(p.now(), p.wait())
 	result := p.poster.Post(ctx, to, prepare)[0]
 	if result.Err != nil || result.Value.Status != protocol.StatusDone {

@@ -31,6 +31,22 @@ type Address struct {
 	Name   string
 	Type   string // empty if any will do
 	Create bool   // if the type is created on demand
+	// Operation is the first one that a transaction has listed for the group, or empty.
+	Operation string
+}
+
+// addressOf returns the address of the group of a step, which is the first one of a transaction in that group.
+func addressOf(first *typedef.Step, create bool) Address {
+	to := Address{Name: first.Group, Type: first.Type, Create: create}
+	if create && first.Role == typedef.Listed {
+		to.Operation = typedef.Operation(first.Body)
+	}
+	return to
+}
+
+// Creates reports whether a request should create its group, if that is created on demand. d may be nil.
+func (a Address) Creates(d typedef.Definition) bool {
+	return a.Create && d != nil && d.MayCreate(a.Operation)
 }
 
 // A Poster sends requests to groups.

@@ -148,7 +148,7 @@ func (t *submission) send(ctx context.Context) (o typedef.Outcome, encoded []byt
 		own, _ := t.steps.Of(name)
 		begin := t.begin
 		begin.Replaces = protocol.HoldRef(own[0].Hold)
-		result = p.Post(ctx, Address{Name: name, Type: own[0].Type, Create: true}, begin.Request())[0]
+		result = p.Post(ctx, addressOf(&own[0], true), begin.Request())[0]
 	}
 	if errors.Is(result.Err, group.ErrSessionExpired) { // also from a brief key that has not kept the results
 		return o, nil, callFailed(name, group.Unknown, result.Err)

@@ -201,6 +201,9 @@ func (h *Calls) QueryNew(name, typeName string, query func(name string, now time
 	return result, err
 }
 
+// HasType reports whether this node has a type.
+func (h *Calls) HasType(name string) bool { return h.types[name] != nil }
+
 // CheckAsOf returns an error if this node has a type, and that type refuses queries of the past.
 func (h *Calls) CheckAsOf(typeName string) error {
 	if t, known := h.types[typeName]; known {

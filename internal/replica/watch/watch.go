@@ -34,6 +34,8 @@ const (
 	maxWatched = 10_000
 	// MaxBytes limits the watched queries of all groups that a node leads, with their newest answers.
 	MaxBytes = 256 << 20
+	// freshTime is how long new watchers get an answer that was computed for others. It may depend on the time.
+	freshTime = time.Second
 	// longQuery is how long a watched query may take before the group's commands get as much time for themselves.
 	longQuery = time.Millisecond
 )
@@ -97,6 +99,8 @@ type watchedQuery struct {
 	polls  []*poll // the oldest first
 	used   bool    // since the last sweep
 	newest watchedAnswer
+	since  int64       // the monotonic time at which the last computation of newest began
+	stale  bool        // newest is too old for new watchers, and is due to be computed from the same state
 	memory quota.Claim // of the query and that answer
 }
 
@@ -132,7 +136,7 @@ type poll struct {
 func (w *watchedQuery) end(p *poll) bool {
 	now, first := &w.newest, p.known.Sum == [16]byte{}
 	switch {
-	case now.index == 0 || now.index < p.known.Index:
+	case now.index == 0 || now.index < p.known.Index || first && w.stale:
 		return false
 	case now.sum != p.known.Sum && !(now.closed != nil && first):
 		p.done(Answer{Index: now.index, Body: now.body}, nil)
@@ -171,10 +175,14 @@ func (t *Table) Poll(query []byte, known Known, left func() error, done func(Ans
 		t.all, t.due = append(t.all, w), append(t.due, w)
 	}
 	w.used = true
+	now := t.config.Exec.Monotonic()
+	if known.Sum == [16]byte{} && w.newest.index != 0 && !w.stale && now-w.since > int64(freshTime) {
+		w.stale, t.due = true, append(t.due, w)
+	}
 	if !t.applied && w.end(p) {
 		return
 	}
-	p.until = t.config.Exec.Monotonic() + int64(PollTime)
+	p.until = now + int64(PollTime)
 	w.polls = append(w.polls, p)
 	t.computeSoon()
 	if !t.sweeps {
@@ -265,18 +273,22 @@ func (t *Table) keep(wanted func(*watchedQuery) bool) {
 func (t *Table) compute(ctx context.Context) {
 	for w := t.next(); w != nil; w = t.next() {
 		run := &queryRun{Context: context.Background(), table: t, watched: w}
-		now, took, err := t.answer(run, w.query, w.newest) // only this goroutine changes w.newest
+		t.mu.Lock()
+		began, stale := t.config.Exec.Monotonic(), w.stale
+		t.mu.Unlock()
+		now, took, err := t.answer(run, w.query, w.newest, stale) // only this goroutine changes w.newest
 		t.mu.Lock()
 		if run.stopped != nil {
 			t.afterStop(w)
 			t.mu.Unlock()
 			continue
 		}
+		w.stale = w.stale && !stale
 		if err == nil && t.byQuery[w.query] == w { // it was not forgotten meanwhile
 			err = t.makeRoom(w, now.body)
 		}
-		if err == nil {
-			w.newest = now
+		if err == nil && (stale || now.index != w.newest.index) {
+			w.newest, w.since = now, began
 		}
 		w.polls = slices.DeleteFunc(w.polls, func(p *poll) bool {
 			if err != nil {
@@ -296,8 +308,14 @@ func (t *Table) compute(ctx context.Context) {
 }
 
 // answer computes the next answer of a query, and returns how long commands had to wait for it.
-func (t *Table) answer(ctx context.Context, query string, last watchedAnswer) (watchedAnswer, time.Duration, error) {
-	r, err := t.config.Query(ctx, query, last.index)
+func (t *Table) answer(
+	ctx context.Context, query string, last watchedAnswer, stale bool,
+) (watchedAnswer, time.Duration, error) {
+	known := last.index
+	if stale {
+		known = 0
+	}
+	r, err := t.config.Query(ctx, query, known)
 	now := watchedAnswer{index: r.Index, closed: r.Closed, body: r.Body}
 	switch {
 	case err != nil:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -41,7 +42,10 @@ func (r *Router) ServeLocate(ctx context.Context, request LocateRequest) (Locate
 }
 
 // mayReadNew returns nil if a name can be read like a new group, after gone has said that it has none.
-func (r *Router) mayReadNew(ctx context.Context, name string, gone error) error {
+func (r *Router) mayReadNew(ctx context.Context, name, typeName string, gone error) error {
+	if err := r.checkDeployed(ctx, typeName); err != nil {
+		return err
+	}
 	var reply LocateReply
 	if errors.Is(gone, protocol.ErrDormant) { // the group has said so, which knows nothing of archives
 		if reply.Archived = hasArchive(r.Catalog.Load(), name); r.Catalog.Load() == nil {
@@ -55,4 +59,24 @@ func (r *Router) mayReadNew(ctx context.Context, name string, gone error) error 
 		return catalog.ArchivedError(name)
 	}
 	return nil
+}
+
+// checkDeployed returns an error if no node has a type. The caller's own definition would otherwise answer for objects
+// that can never exist.
+func (r *Router) checkDeployed(ctx context.Context, typeName string) error {
+	if r.Calls.HasType(typeName) {
+		return nil
+	}
+	isDeployed := func(v catalog.View) bool {
+		return v != nil &&
+			slices.ContainsFunc(v.Nodes(), func(n catalog.Node) bool { return n.ID != r.ID && n.Types.Has(typeName) })
+	}
+	if isDeployed(r.Catalog.View()) {
+		return nil
+	}
+	v, err := r.CurrentView(ctx)
+	if err == nil && !isDeployed(v) {
+		err = fmt.Errorf("no node has the type %q: %w", typeName, group.ErrUnknownType)
+	}
+	return err
 }

@@ -57,6 +57,9 @@ func (r *Router) queryPast(
 		if onDemand == nil {
 			return nil, fmt.Errorf("it did not exist at %s: %w", history.Format(at), group.ErrNoGroup)
 		}
+		if err := r.checkDeployed(ctx, o.Type); err != nil {
+			return nil, err
+		}
 		return r.Calls.QueryNew(name, o.Type, func(name string, _ time.Time, q []byte) ([]byte, error) {
 			return onDemand.Query(name, time.Unix(0, at).UTC(), q)
 		}, query.Timeless())

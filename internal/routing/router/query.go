@@ -80,7 +80,7 @@ func (r *Router) tryQuery(
 		}
 		if errors.Is(err, group.ErrNoGroup) && o.OnDemand != nil {
 			// The catalog's leader has confirmed it during this query, see groupNamed.
-			if err = r.mayReadNew(ctx, name, err); err == nil {
+			if err = r.mayReadNew(ctx, name, o.Type, err); err == nil {
 				return r.queryAbsent(name, query, &o)
 			}
 		}

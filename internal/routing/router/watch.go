@@ -100,7 +100,8 @@ func (w *watcher) tell(body []byte, sum [16]byte) error {
 
 // tellNew yields the answer from the state of a new group, after gone has said that the name has none.
 func (w *watcher) tellNew(ctx context.Context, gone error) error {
-	if _, err := w.Retry(ctx, func(ctx context.Context) ([]byte, error) { return nil, w.mayReadNew(ctx, w.name, gone) }); err != nil {
+	check := func(ctx context.Context) ([]byte, error) { return nil, w.mayReadNew(ctx, w.name, w.options.Type, gone) }
+	if _, err := w.Retry(ctx, check); err != nil {
 		return err
 	}
 	result, err := w.Calls.QueryNew(w.name, w.options.Type, w.options.OnDemand.Query, w.query)

@@ -53,7 +53,7 @@ func (s *State) Pass(index uint64) {
 func (s *State) reach(index uint64) {
 	s.Index = index
 	if s.machine != nil {
-		s.machine.At(s.Meta(index))
+		s.machine.At(s.present(s.Meta(index)))
 	}
 }
 
@@ -199,7 +199,7 @@ func (c *command) runWith(meta *group.Meta, o outbox.Outbox, command []byte) err
 		out.Err = protocol.AsAnswer(out.Err)
 	}
 	if s.machine.IsWrapped() {
-		s.machine.At(s.Meta(c.index))
+		s.machine.At(s.present(s.Meta(c.index)))
 	}
 	return s.Conclude()
 }

@@ -37,6 +37,15 @@ func (s *State) facts() lifecycle.Facts {
 	return f
 }
 
+// isBlank reports whether the group is new, or has ended, and no command has succeeded since.
+func (s *State) isBlank() bool { return s.Object.Blank() || s.Object == nil && s.Pristine() }
+
+// Uncreated reports whether the group holds no object, because its type wants a command to create it.
+func (s *State) Uncreated() bool {
+	d := s.Build.Definition()
+	return s.isBlank() && d != nil && d.NeedsCreation()
+}
+
 // Reviving reports whether a rewind is about to give an ended object its state back.
 func (s *State) Reviving() bool { return s.roughFacts().Reviving }
 

@@ -28,10 +28,17 @@ func (s *State) QueryMetered(query typedef.Query, rules int, used *tables.Usage)
 	if query.Kind == typedef.PastQuery {
 		return s.Past().Query(meta, query.At, query.Timeless(), used)
 	}
+	meta = s.present(meta)
 	if s.Object != nil {
 		return s.queryObject(meta, query.Encoded, used)
 	}
 	return s.machine.Ask(meta, query.Encoded)
+}
+
+// present completes the Meta for a query of the present.
+func (s *State) present(meta group.Meta) group.Meta {
+	typedef.SetView(&meta, typedef.View{Blank: s.isBlank(), Clock: s.Now})
+	return meta
 }
 
 // IndexedRows computes the entries that the object should have in a global index, see indexing.Places.
@@ -52,7 +59,7 @@ func (s *State) View() group.Machine {
 
 func (s *State) view() *program.Decoded {
 	return s.Object.View(s.Type, func() group.Meta {
-		return s.queryMeta(s.Meta(max(s.Index, s.begun)), timeline.Shown(s.Object.Rows()), nil)
+		return s.queryMeta(s.present(s.Meta(max(s.Index, s.begun))), timeline.Shown(s.Object.Rows()), nil)
 	})
 }
 

@@ -139,10 +139,10 @@ func (s *State) RestoreStored(r io.Reader, index uint64, open rows.Opener) error
 		return nil
 	}
 	s.machine, s.unreadable = machine, schedule.FindUnreadable(&s.Timers, &s.Build, s.Timers.Operations())
-	if s.awaitsFirstCommand() {
+	if s.awaitsFirstCommand() || s.awaitsCreation() {
 		s.BecomeNew()
 	}
-	machine.At(s.Meta(index))
+	machine.At(s.present(s.Meta(index)))
 	return nil
 }
 

@@ -57,3 +57,18 @@ func (s *State) awaitsFirstCommand() bool {
 	}
 	return s.Build.WantsObject() && s.sessions.Len() == 0 && !s.Ledger.Used()
 }
+
+// awaitsCreation reports whether a restored state machine stands for an object that no command has created. The
+// snapshot of a group that was only added does not say so, but it has the state of a new group.
+func (s *State) awaitsCreation() (isNew bool) {
+	if d := s.Build.Definition(); d == nil || !d.NeedsCreation() || s.machine.Typed == nil {
+		return false
+	}
+	defer func() { _ = recover() }() // the first command reports a panic of the program
+	fresh, err := program.NewInstance(s.Type.NewMachine()).Typed.AppendObject(nil)
+	if err != nil {
+		return false
+	}
+	data, err := s.machine.Typed.AppendObject(nil)
+	return err == nil && bytes.Equal(data, fresh)
+}

@@ -158,7 +158,11 @@ func (a *Applier) Begin(c group.Config, at consensus.SnapshotMeta) {
 
 // identity returns whose state the member has.
 func (a *Applier) identity() program.Identity {
-	return program.Identity{Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Loaded: a.spec.Loaded, Type: a.typ, Guard: &a.guard, Clock: a.node.Clock, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil, IndexLimits: a.node.IndexLimits}
+	return program.Identity{
+		Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Loaded: a.spec.Loaded, Type: a.typ, Guard: &a.guard,
+		Clock: a.node.Clock, Now: &a.node.Now, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil,
+		IndexLimits: a.node.IndexLimits,
+	}
 }
 
 // Ended returns the reason why the member applies nothing more.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -81,6 +82,8 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 			return m, cmp.Or(sn.a.Unread(s), err)
 		case s.Ledger.Dormant() || s.Reviving():
 			return nil, protocol.ErrDormant
+		case s.Uncreated():
+			return nil, history.ErrAbsent
 		}
 		defer sn.a.guard.slot.Wait()
 		m = &Moment{pinned: s.Object.PinnedRows(), IsCopy: s.Ledger.IsCopy(s.Name)}

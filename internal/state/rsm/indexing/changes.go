@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -103,11 +104,19 @@ func (s *Stage) reindex(x *globalindex.Kept, c *tables.Change) error {
 	for _, key := range now {
 		if !old.Has(key) {
 			if err := s.add(x, key, c); err != nil {
-				return err
+				return explainEmptyKey(err, d, key)
 			}
 		}
 	}
 	return nil
+}
+
+// explainEmptyKey names the usual cause of a duplicate among states: a field that no command has set yet.
+func explainEmptyKey(err error, d *globalindex.Declared, key []byte) error {
+	if d.Table != "" || !bytes.Equal(key, d.EmptyKey) || !errors.Is(err, tables.ErrDuplicate) {
+		return err
+	}
+	return fmt.Errorf("this object's key is empty, so set it, or leave such objects out with the index's Where: %w", err)
 }
 
 func (s *Stage) checkKeys(x globalindex.Shape, row []byte, keys tables.KeySet) error {

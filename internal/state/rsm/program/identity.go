@@ -4,6 +4,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"time"
 )
 
 // Identity says whose state it is. It is not replicated.
@@ -18,6 +19,8 @@ type Identity struct {
 	Loaded     bool         // the group began with the state of another one, or with one that its creator gave it
 	// InFleet says that a catalog and a courier look after the group if it lingers. It is the same on all members.
 	InFleet bool
+	// Now returns the fleet's time for queries. It may be nil.
+	Now *func() time.Time
 	// IndexLimits is zero except in tests.
 	IndexLimits IndexLimits
 }

@@ -175,6 +175,7 @@ func QueryNew(t group.Type, name string, now time.Time, query []byte) ([]byte, e
 	if in.Typed != nil {
 		meta.Behavior = in.Typed.Definition().Behavior()
 	}
+	typedef.SetView(&meta, typedef.View{Blank: true})
 	in.At(meta)
 	return in.Ask(meta, query)
 }

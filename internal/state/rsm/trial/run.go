@@ -56,6 +56,7 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 		t.outbox = &lentOutbox{t}
 	}
 	meta, before := program.WithCommand(t.Meta, typedef.Command{Outbox: t.outbox, Strict: true, Tables: t.access()}), t.Mark()
+	typedef.SetView(&meta, typedef.View{Blank: len(t.data) == 0})
 	if command.Edit { // it passes no wrapper, since that knows only the type's operations
 		result, err = work.Typed.Edit(t.access(), command.Body)
 	} else {
@@ -198,6 +199,7 @@ func (t *Trial) Ask(query []byte) (result []byte, err error) {
 	if schema := s.Build.Schema(); schema != nil {
 		meta = s.Object.QueryMeta(meta, schema, t.Journal(), &t.usage, s.Clock)
 	}
+	typedef.SetView(&meta, typedef.View{Blank: len(t.data) == 0})
 	work.At(meta)
 	return work.Ask(meta, query)
 }
