@@ -20,7 +20,14 @@ import (
 const modulePath = "github.com/raftfleet/raftfleet/"
 
 // leftOut has what the Go code in a document uses and does not declare. A document that is not listed leaves nothing out.
-var leftOut = map[string]string{}
+var leftOut = map[string]string{
+	"docs/guides/testing.md": `
+type Room struct{ Users map[string]bool }
+
+var rooms *group.Definition[Room]
+var join *group.Operation[Room, string, group.None]
+`,
+}
 
 // tutorialPages are the parts of the tutorial, in order. TestTutorial builds and runs their code.
 var tutorialPages = []string{"docs/learn/tutorial.md", "docs/learn/tutorial-operate.md"}
