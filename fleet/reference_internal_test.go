@@ -193,6 +193,8 @@ var (
 		{"fleet.ErrRefused", ErrRefused, "After a fix", "The request could lose data or availability"},
 	}
 	errorsOfOperations = []describedError{
+		{"group.ErrNotFound", group.ErrNotFound, "No", "No command has created the object, or it has ended"},
+		{"group.ErrExists", group.ErrExists, "No", "A command with `CreatesNew` has found its object"},
 		{"group.ErrDuplicate", group.ErrDuplicate, "No", "Another row already has this key or unique index value"},
 		{"group.ErrTableLimit", group.ErrTableLimit, "No", "A row, key or operation exceeds a fixed limit"},
 		{"group.ErrTrimmed", group.ErrTrimmed, "No", "The stream no longer has the next item"},
