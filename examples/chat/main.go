@@ -50,8 +50,6 @@ func export(_ context.Context, _ group.Caller, channel string, items []group.Ite
 	return os.Rename(f.Name(), filepath.Join(*exportDir, fmt.Sprintf("%.200s-%s.json", url.PathEscape(channel), items[0].Position)))
 }
 
-var statuses = map[error]int{errNotFound: 404, group.ErrDuplicate: 409, group.ErrKeyReused: 409, group.ErrInvalidArgument: 400, group.ErrTableLimit: 413}
-
 // mux has the routes. The default mux would also serve /debug/vars, which a dependency registers there, and which shows the command line.
 var mux = http.NewServeMux()
 
@@ -67,11 +65,9 @@ func route[R any](pattern string, call func(r *http.Request, key ...group.CallOp
 			json.NewEncoder(w).Encode(result)
 			return
 		}
-		status := http.StatusServiceUnavailable
-		for known, code := range statuses {
-			if errors.Is(err, known) {
-				status = code
-			}
+		status, _ := group.HTTPStatus(err)
+		if errors.Is(err, errNotFound) {
+			status = http.StatusNotFound
 		}
 		http.Error(w, err.Error(), status)
 	})

@@ -59,16 +59,6 @@ type By[A any] struct {
 	Arg  A
 }
 
-// existing guards an operation, since an article can be deleted after the web server has looked up its slug.
-func existing[A, R any](f func(group.Meta, *Article, By[A]) (R, error)) func(group.Meta, *Article, By[A]) (R, error) {
-	return func(m group.Meta, a *Article, by By[A]) (result R, err error) {
-		if a.Author == "" {
-			return result, errNotFound
-		}
-		return f(m, a, by)
-	}
-}
-
 // A Reading is an article as one user sees it.
 type Reading struct {
 	Article
@@ -77,7 +67,7 @@ type Reading struct {
 	Favorites int
 }
 
-var readArticle = group.QueryWithMeta(articles, "read", existing(read))
+var readArticle = group.QueryWithMeta(articles, "read", read)
 
 // read includes the body if by.Arg is true.
 func read(m group.Meta, a *Article, by By[bool]) (_ Reading, err error) {
@@ -96,15 +86,16 @@ type ArticleForm struct {
 	TagList                  []string
 }
 
+// publish is the only command that creates an article. All others fail with group.ErrNotFound once it is deleted.
 var publish = group.CommandWithMeta(articles, "publish", func(m group.Meta, a *Article, by By[ArticleForm]) (Reading, error) {
 	a.Header = Header{by.User, slices.Compact(slices.Sorted(slices.Values(by.Arg.TagList))), m.Time}
 	if len(a.Tags) > 20 || slices.ContainsFunc(a.Tags, func(tag string) bool { return tag == "" || len(tag) > 64 }) {
 		return Reading{}, fmt.Errorf("%w: tagList can have 20 tags of 1 to 64 bytes", errInvalid)
 	}
 	return edit(m, a, by)
-})
+}).CreatesNew()
 
-var editArticle = group.CommandWithMeta(articles, "edit", existing(edit))
+var editArticle = group.CommandWithMeta(articles, "edit", edit)
 
 var notInSlug = regexp.MustCompile(`[^\pL\pN]+`)
 
@@ -128,15 +119,19 @@ func edit(m group.Meta, a *Article, by By[ArticleForm]) (Reading, error) {
 }
 
 // deleteArticle ends the object. That deletes its comments and favorites too, and takes it out of all indexes.
-var deleteArticle = group.CommandWithMeta(articles, "delete", existing(func(m group.Meta, a *Article, by By[group.None]) (none group.None, err error) {
+var deleteArticle = group.CommandWithMeta(articles, "delete", remove)
+
+func remove(m group.Meta, a *Article, by By[group.None]) (none group.None, err error) {
 	if by.User != a.Author {
 		return none, errForbidden
 	}
 	group.End(m)
 	return none, nil
-}))
+}
 
-var favorite = group.CommandWithMeta(articles, "favorite", existing(func(m group.Meta, a *Article, by By[bool]) (_ Reading, err error) {
+var favorite = group.CommandWithMeta(articles, "favorite", setFavorite)
+
+func setFavorite(m group.Meta, a *Article, by By[bool]) (_ Reading, err error) {
 	if by.Arg {
 		err = favorites.In(m).Put(Favorite{a.Header, by.User})
 	} else {
@@ -144,13 +139,15 @@ var favorite = group.CommandWithMeta(articles, "favorite", existing(func(m group
 	}
 	reading, unread := read(m, a, By[bool]{by.User, true})
 	return reading, cmp.Or(err, unread)
-}))
+}
 
-var addComment = group.CommandWithMeta(articles, "comment", existing(func(m group.Meta, a *Article, by By[string]) (Comment, error) {
+var addComment = group.CommandWithMeta(articles, "comment", comment)
+
+func comment(m group.Meta, a *Article, by By[string]) (Comment, error) {
 	a.LastComment++
 	c := Comment{a.LastComment, by.User, by.Arg, m.Time}
 	return c, cmp.Or(checkLength("body", c.Body, 1, 4000), comments.In(m).Insert(c))
-}))
+}
 
 // listComments returns only the newest ones, since the API has no way to page through them.
 var listComments = group.Query0WithMeta(articles, "comments", func(m group.Meta, _ *Article) (group.Page[Comment], error) {

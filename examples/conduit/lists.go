@@ -123,7 +123,7 @@ func (x *exchange) listing(hits []group.Hit[Header], s search) (Listing, error) 
 		view, err := x.view(readArticle.Call(x.Context(), x.node, hit.Object, By[bool]{x.me.Object, false}))
 		if err == nil {
 			page.Articles = append(page.Articles, view)
-		} else if !errors.Is(err, errNotFound) { // it may just have been deleted
+		} else if !errors.Is(err, group.ErrNotFound) { // it may just have been deleted
 			return Listing{}, err
 		}
 	}

@@ -44,7 +44,7 @@ type Login struct{ Username, Email, Password, Digest string }
 var register = group.CommandWithMeta(users, "register", func(m group.Meta, u *User, l Login) (User, error) {
 	*u = User{Name: l.Username, Email: l.Email, Password: l.Password}
 	return *u, cmp.Or(u.check(), beginSession(m, l.Digest))
-})
+}).CreatesNew()
 
 // logIn gets the hash with which the web server has compared the password. It fails if the password has changed since.
 var logIn = group.CommandWithMeta(users, "logIn", func(m group.Meta, u *User, l Login) (User, error) {
@@ -55,7 +55,8 @@ var logIn = group.CommandWithMeta(users, "logIn", func(m group.Meta, u *User, l 
 })
 
 func beginSession(m group.Meta, digest string) error {
-	return cmp.Or(sessions.In(m).Insert(Session{digest}), endSession.Schedule(m, digest, m.Time.Add(sessionLifetime), digest))
+	expires := m.Now().Add(sessionLifetime)
+	return cmp.Or(sessions.In(m).Insert(Session{digest}), endSession.Schedule(m, digest, expires, digest))
 }
 
 var endSession = group.CommandWithMeta(users, "endSession", func(m group.Meta, _ *User, digest string) (bool, error) {

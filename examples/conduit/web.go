@@ -116,7 +116,7 @@ func form[F any](x *exchange) (f F, err error) {
 	return f, err
 }
 
-var statuses = map[error]int{errUnauthorized: 401, errForbidden: 403, errNotFound: 404, errInvalid: 422, group.ErrTableLimit: 422}
+var statuses = map[error]int{errUnauthorized: 401, errForbidden: 403, errNotFound: 404, errInvalid: 422}
 
 // explain returns the status and the message for an error. The details of an unexpected one are only logged.
 func explain(err error) (int, string) {
@@ -124,12 +124,13 @@ func explain(err error) (int, string) {
 		return http.StatusUnprocessableEntity, "the username, email or slug is taken"
 	}
 	for known, status := range statuses {
-		if errors.Is(err, known) && !errors.Is(err, group.ErrTablesFull) {
+		if errors.Is(err, known) {
 			return status, err.Error()
 		}
 	}
 	log.Print(err)
-	return http.StatusServiceUnavailable, "the service is unavailable, and a change may or may not have been made"
+	status, _ := group.HTTPStatus(err)
+	return status, http.StatusText(status)
 }
 
 func respond(w http.ResponseWriter, status int, envelope string, result any, err error) {

@@ -29,9 +29,9 @@ var tenants = group.DefineObject("tenant", func() *Bucket { return &Bucket{Token
 // allow takes one token, if there is one.
 var allow = group.Command0WithMeta(tenants, "allow", func(m group.Meta, b *Bucket) (bool, error) {
 	if !b.Filled.IsZero() {
-		b.Tokens = min(burst, b.Tokens+m.Time.Sub(b.Filled).Seconds()*perSecond)
+		b.Tokens = min(burst, b.Tokens+m.Now().Sub(b.Filled).Seconds()*perSecond)
 	}
-	b.Filled = m.Time
+	b.Filled = m.Now()
 	if b.Tokens < 1 {
 		return false, nil
 	}

@@ -47,7 +47,7 @@ var leave = group.CommandWithMeta(rooms, "leave", func(m group.Meta, r *Room, na
 // enter is called when somebody opens the page, and again every few seconds as a sign of life.
 var enter = group.CommandWithMeta(rooms, "enter", func(m group.Meta, r *Room, name string) (group.None, error) {
 	r.People[name] = true
-	return group.None{}, leave.Schedule(m, name, m.Time.Add(10*time.Second), name)
+	return group.None{}, leave.Schedule(m, name, m.Now().Add(10*time.Second), name)
 })
 
 var people = group.Query0(rooms, "people", func(r *Room) ([]string, error) {

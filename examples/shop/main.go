@@ -6,7 +6,7 @@
 //	go run ./examples/shop -data /tmp/shop/3 -admin 127.0.0.1:7903 -gossip 127.0.0.1:7003 -join 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
 //	go run ./examples/shop -http 127.0.0.1:8080 -nodes 127.0.0.1:7901,127.0.0.1:7902,127.0.0.1:7903
 //
-// A request that changes something has a key. Repeat it with the same key, at any front end, until its status is not 503:
+// A request that changes something has a key. Repeat it with the same key, at any front end, after a 429, 503 or 504:
 //
 //	curl -H 'Idempotency-Key: 1' localhost:8080/deposit -d user=ann -d n=500
 //	curl -H 'Idempotency-Key: 2' localhost:8080/supply -d item=tea -d n=10
@@ -78,12 +78,9 @@ var list = group.Command(lists, "change", func(all *map[string]Order, c Change) 
 })
 
 var place = group.CommandWithMeta(orders, "place", func(m group.Meta, o *Order, placed Order) (Order, error) {
-	if o.Pieces != 0 {
-		return *o, errors.New("there is such an order already")
-	}
 	*o = placed
 	return *o, list.Send(m, "list/open", Change{m.Name, *o})
-})
+}).CreatesNew()
 
 var ship = group.Command0WithMeta(orders, "ship", func(m group.Meta, o *Order) (Order, error) {
 	if !o.Open {
@@ -124,14 +121,12 @@ func handle[R any](mux *http.ServeMux, pattern string, do func(r *http.Request, 
 			http.Error(w, "n must be 1 to 1000000", http.StatusBadRequest)
 			return
 		}
-		switch result, err := do(r, r.Header.Get("Idempotency-Key"), n); {
-		case err == nil:
-			json.NewEncoder(w).Encode(result)
-		case group.OutcomeOf(err) == group.Final && !group.IsTemporary(err):
-			http.Error(w, err.Error(), http.StatusUnprocessableEntity)
-		default:
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		result, err := do(r, r.Header.Get("Idempotency-Key"), n)
+		if status, _ := group.HTTPStatus(err); err != nil {
+			http.Error(w, err.Error(), status)
+			return
 		}
+		json.NewEncoder(w).Encode(result)
 	})
 }
 

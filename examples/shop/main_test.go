@@ -130,7 +130,7 @@ func (s *shoppers) post(t *testing.T, path, key string, form url.Values) bool {
 				err = group.ErrIndexNotReady
 			}
 		}
-		if err == nil && answer.StatusCode != http.StatusServiceUnavailable {
+		if err == nil && !slices.Contains([]int{429, 503, 504}, answer.StatusCode) {
 			statuses = append(statuses, answer.StatusCode)
 		} else {
 			time.Sleep(50 * time.Millisecond) // the processes come back
