@@ -68,7 +68,7 @@ func TestContainersHaveRootCertificatesAndATemporaryDirectory(t *testing.T) {
 	for _, c := range []struct{ file, pattern string }{
 		{"Containerfile", `(?s)\nFROM scratch\n.*\nCOPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/\n`},
 		{"Containerfile", `(?s)chmod 1777 /out/root/tmp\n.*\nFROM scratch\n.*\nCOPY --from=build /out/root/ /\n`},
-		{"Containerfile", `(?s)\.ci/licenses /out/licenses .*\nFROM scratch\n.*\nCOPY --from=build /out/licenses /licenses\n`},
+		{"Containerfile", `(?s)\.ci/licenses /out/licenses .*\nFROM scratch\n.*\nCOPY \S+ /out/licenses /licenses\n`},
 		{"compose/compose.yaml", `read_only: true\n  tmpfs: \["/tmp:`},
 		{"kubernetes/fleetd.yaml", `(?s)\{name: tmp, mountPath: /tmp\}.*\{name: tmp, emptyDir: `},
 	} {

@@ -34,8 +34,9 @@ import (
 // A command that returns an error changes nothing, and fn may go on after it. Only [ErrWrongType] always fails the transaction.
 //
 // A call that fn makes through the node or client instead of tx is no part of the transaction: it is applied at once,
-// and again in each run. If such commands cause a conflict in three runs that hold their object, Atomically fails
-// with [ErrInvalidArgument], and the node logs a warning. In tests, grouptest.RequireTx reports every such call.
+// and again in each run. If such commands have no key, and cause a conflict in three runs that hold their object,
+// Atomically fails with [ErrInvalidArgument], and the node logs a warning. In tests, grouptest.RequireTx reports
+// every such call.
 //
 // An operation whose answer depends on [Meta].Time may commit with the time of its call, and not that of the commit.
 // The object has then had no other command in between, so its time never goes back.

@@ -28,13 +28,14 @@ const (
 // state needs no field that says whether it exists. Give the type [Definition.OnDemand] too, unless you add each
 // group yourself.
 //
-// The same holds in transactions, where later calls see an object that an earlier one has created. A watch yields
-// ErrNotFound, and goes on. [Operation.Each] and SQL leave out groups that were only added. A message to a missing
-// object fails with ErrNotFound too, but needs a group for about a minute, which counts toward
+// The same holds in transactions, where later calls see an object that an earlier one has created. With OnDemand, a
+// watch yields ErrNotFound and goes on. [Operation.Each] and SQL leave out groups that were only added. A message to a
+// missing object fails with ErrNotFound too, but needs a group for about a minute, which counts toward
 // [OnDemand].MaxLingering. An operator's import creates objects like this command.
 //
-// You can add Creates to a type that is in use: every object in which any command has succeeded exists. So does one
-// that was added with a state other than that of a new object.
+// You can add Creates to a type of objects that is in use: every object in which any command has succeeded exists. A
+// group that was added with a state, or is still a state machine, exists if its state differs from that of a new
+// object. If it does not, the group may count either way.
 //
 // Call it where the command is defined. It returns o. It panics for a query, if the type was not made by
 // [DefineObject], or if a node already uses the type.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/fanout"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A Filter selects groups by their names. The zero value selects all.
@@ -84,7 +85,7 @@ func (o *Operation[S, A, R]) Each(ctx context.Context, c Caller, f Filter, arg A
 			Ask: func(ctx context.Context, name string) (R, bool, error) {
 				answer, err := c.Query(ctx, name, query, opts...)
 				gone := errors.Is(err, ErrNoGroup) || errors.Is(err, ErrWrongType) // before decode: a query may return these itself
-				gone = gone || o.needsObject() && errors.Is(err, ErrNotFound)
+				gone = gone || typedef.IsUncreated(err)
 				result, err := o.decode(name, answer, err)
 				return result, !gone, err
 			},

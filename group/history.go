@@ -75,7 +75,8 @@ func (t *typedDefinition[S]) History() (history.Policy, bool) { return t.kept, t
 // the first one of an idle object writes to its log.
 //
 // Before its first successful command and after its end, an object does not exist: the error is [ErrNoGroup], or a type with [OnDemand] answers from a
-// new state. If the past is not known, the error is [ErrNoHistory]. That includes times more than 2 s in the future.
+// new state, or with [ErrNotFound] (see [Operation.Creates]). If the past is not known, the error is [ErrNoHistory].
+// That includes times more than 2 s in the future.
 //
 // Commands ignore the option, and a watch or [Operation.Each] fails with [ErrInvalidArgument].
 func AsOf(t time.Time) CallOption {

@@ -9,13 +9,14 @@ import "errors"
 //	400  ErrInvalidArgument, ErrWrongType, ErrCommandTooLarge, ErrNoJSON
 //	404  ErrNotFound, ErrNoGroup, ErrUnknownOperation, ErrUnknownType
 //	409  ErrExists, ErrTooManyGroups, ErrNoHistory
-//	422  any other error of the operation itself (a MachineError), ErrKeyReused
+//	422  an error that the operation has returned, such as your own or ErrDuplicate; ErrKeyReused
 //	429  ErrOverloaded, ErrTooManyKeys
-//	500  ErrResultLost, and other failures that a retry does not fix
+//	500  ErrPanicked, ErrResultLost, and other failures that a retry does not fix
 //	503  nothing was applied, and a retry may succeed
 //	504  the command may have been applied: retry it with the same idempotency key
 //
-// Status 422 includes [ErrPanicked] and the limits of an object. [IsTemporary] tells which of these a retry can fix.
+// It differs from the API where a status alone would mislead. The API answers 422 for an operation's error, and says in
+// the body whether to retry. HTTPStatus returns 503 if such an error is temporary, and 500 if it needs a deploy.
 func HTTPStatus(err error) (status int, known bool) {
 	call, called := errors.AsType[*CallError](err)
 	_, answered := errors.AsType[*MachineError](err)
@@ -28,6 +29,10 @@ func HTTPStatus(err error) (status int, known bool) {
 		return 409, true
 	case errors.Is(err, ErrNotFound):
 		return 404, true
+	case answered && matchesAny(err, ErrPanicked, ErrStateMismatch, ErrCannotEncode):
+		return 500, true
+	case answered && IsTemporary(err):
+		return 503, true
 	case answered, errors.Is(err, ErrKeyReused):
 		return 422, true
 	case called && call.Outcome == Unknown, errors.Is(err, ErrSessionExpired):

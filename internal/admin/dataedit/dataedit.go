@@ -126,7 +126,8 @@ func (ed *Editor) send(ctx context.Context, d typedef.Definition, object, key st
 		o.OnDemand = &calloption.OnDemand{Replicas: 3, MaxGroups: math.MaxInt32, Object: true}
 	}
 	result, err := ed.Caller.Command(ctx, object, b, func(calloption.Options) calloption.Options { return o })
-	switch missing := errors.Is(err, group.ErrNoGroup) && group.OutcomeOf(err) == group.Final && !c.Creates(); {
+	absent := errors.Is(err, group.ErrNoGroup) || typedef.IsUncreated(err)
+	switch missing := absent && group.OutcomeOf(err) == group.Final && !c.Creates(); {
 	case missing && c.Version != "":
 		return failure(c, retryable.Errorf(group.ErrNoGroup, "row 0: there is no object %q, so %v", object, edit.ErrChanged))
 	case missing && c.Mode == relation.Delete:

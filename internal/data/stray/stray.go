@@ -81,6 +81,9 @@ func Command(name string, body []byte, opts []calloption.Option) (held string) {
 		return ""
 	}
 	forbid("a command", name)
+	if o.Key != "" || o.CommandID.Session != 0 { // it is applied only once, however often the function runs
+		return ""
+	}
 	names := []string{name}
 	if o.Transaction {
 		names = changedBy(body)
@@ -143,20 +146,17 @@ func forbid(what, name string) {
 // that takes microseconds.
 func runsHere(matches func(*Run) bool) (found []*Run) {
 	mu.RLock()
-	defer mu.RUnlock()
-	var here uint64
 	for _, r := range runs {
-		if !matches(r) {
-			continue
-		}
-		if here == 0 {
-			here = goroutine()
-		}
-		if here != 0 && r.goroutine == here {
+		if matches(r) {
 			found = append(found, r)
 		}
 	}
-	return found
+	mu.RUnlock()
+	if len(found) == 0 {
+		return nil
+	}
+	here := goroutine()
+	return slices.DeleteFunc(found, func(r *Run) bool { return here == 0 || r.goroutine != here })
 }
 
 // goroutine returns the number in the first line of a stack trace, or 0 if that has another form.

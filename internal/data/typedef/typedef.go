@@ -149,13 +149,6 @@ func SetView(meta interface{ setView(View) }, v View) { meta.setView(v) }
 // ViewOf returns the View in a Slot.
 func ViewOf(s *Slot) View { return s.view }
 
-// Uncreated is the error of an operation that did not run, because no command has created its object. An idempotency
-// key does not store it.
-type Uncreated struct{ Err error }
-
-func (e *Uncreated) Error() string { return e.Err.Error() }
-func (e *Uncreated) Unwrap() error { return e.Err }
-
 func (s *Slot) attach(c Command) { s.command = c }
 
 // Attach puts a Command into a *group.Meta. The call is inlined, so the Meta stays on the stack.

@@ -85,7 +85,9 @@ func Classify(err error) *httpapi.Error {
 		return withCode(httpapi.NewError(httpapi.KindRefused, remedy, err))
 	case errors.As(err, &machine):
 		e := withCode(httpapi.NewError(httpapi.KindRejected, remedy, err))
-		e.Status, _ = group.HTTPStatus(err)
+		if errors.Is(err, group.ErrNotFound) || errors.Is(err, group.ErrExists) {
+			e.Status, _ = group.HTTPStatus(err)
+		}
 		if group.IsTemporary(err) {
 			e.Outcome = httpapi.OutcomeNotDone
 		}

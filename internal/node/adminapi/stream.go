@@ -125,6 +125,8 @@ func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi
 	}
 	if t := n.GroupTypes[o.Type]; t != nil && q.OnDemand {
 		o.OnDemand = poster.OnDemandOf(t)
+	} else if d := typedef.Of(t); d != nil && d.NeedsCreation() {
+		o.Withheld = poster.OnDemandOf(t)
 	}
 	if rights.Types != nil && o.Type == "" { // the router makes sure that the group still has this type when it is called
 		_, err := n.Router().Retry(ctx, func(ctx context.Context) ([]byte, error) {

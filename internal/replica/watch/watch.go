@@ -99,8 +99,7 @@ type watchedQuery struct {
 	polls  []*poll // the oldest first
 	used   bool    // since the last sweep
 	newest watchedAnswer
-	since  int64       // the monotonic time at which the last computation of newest began
-	stale  bool        // newest is too old for new watchers, and is due to be computed from the same state
+	stale  bool        // newest is too old for new watchers, and is due to be computed even from the same state
 	memory quota.Claim // of the query and that answer
 }
 
@@ -122,6 +121,7 @@ type watchedAnswer struct {
 	closed error // why the group is closed, if it is
 	body   []byte
 	sum    [16]byte
+	began  int64 // the monotonic time of its computation
 }
 
 type poll struct {
@@ -176,8 +176,10 @@ func (t *Table) Poll(query []byte, known Known, left func() error, done func(Ans
 	}
 	w.used = true
 	now := t.config.Exec.Monotonic()
-	if known.Sum == [16]byte{} && w.newest.index != 0 && !w.stale && now-w.since > int64(freshTime) {
-		w.stale, t.due = true, append(t.due, w)
+	if known.Sum == [16]byte{} && w.newest.index != 0 && !w.stale && now-w.newest.began > int64(freshTime) {
+		if w.stale = true; !t.applied { // otherwise it is a part of the next round, which must not be put off
+			t.due = append(t.due, w)
+		}
 	}
 	if !t.applied && w.end(p) {
 		return
@@ -274,7 +276,7 @@ func (t *Table) compute(ctx context.Context) {
 	for w := t.next(); w != nil; w = t.next() {
 		run := &queryRun{Context: context.Background(), table: t, watched: w}
 		t.mu.Lock()
-		began, stale := t.config.Exec.Monotonic(), w.stale
+		stale := w.stale
 		t.mu.Unlock()
 		now, took, err := t.answer(run, w.query, w.newest, stale) // only this goroutine changes w.newest
 		t.mu.Lock()
@@ -283,12 +285,14 @@ func (t *Table) compute(ctx context.Context) {
 			t.mu.Unlock()
 			continue
 		}
-		w.stale = w.stale && !stale
 		if err == nil && t.byQuery[w.query] == w { // it was not forgotten meanwhile
 			err = t.makeRoom(w, now.body)
 		}
-		if err == nil && (stale || now.index != w.newest.index) {
-			w.newest, w.since = now, began
+		if err != nil || now.began != w.newest.began {
+			w.stale = false
+		}
+		if err == nil {
+			w.newest = now
 		}
 		w.polls = slices.DeleteFunc(w.polls, func(p *poll) bool {
 			if err != nil {
@@ -315,8 +319,9 @@ func (t *Table) answer(
 	if stale {
 		known = 0
 	}
+	began := t.config.Exec.Monotonic()
 	r, err := t.config.Query(ctx, query, known)
-	now := watchedAnswer{index: r.Index, closed: r.Closed, body: r.Body}
+	now := watchedAnswer{index: r.Index, closed: r.Closed, body: r.Body, began: began}
 	switch {
 	case err != nil:
 	case r.Index == 0:

@@ -1,12 +1,14 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -59,6 +61,15 @@ func (r *Router) mayReadNew(ctx context.Context, name, typeName string, gone err
 		return catalog.ArchivedError(name)
 	}
 	return nil
+}
+
+// explainMissing returns the error of a command that has found no group, and must not create one. If another command of
+// its type could, the caller takes gone to mean that the name is free, so an archive or an unknown type comes first.
+func (r *Router) explainMissing(ctx context.Context, name string, o *calloption.Options, gone error) error {
+	if o.Withheld == nil {
+		return gone
+	}
+	return cmp.Or(r.mayReadNew(ctx, name, o.Type, gone), gone)
 }
 
 // checkDeployed returns an error if no node has a type. The caller's own definition would otherwise answer for objects

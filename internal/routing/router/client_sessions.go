@@ -52,8 +52,11 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 			}
 			return err
 		})
-		if !errors.Is(err, group.ErrNoGroup) || o.OnDemand == nil {
+		if !errors.Is(err, group.ErrNoGroup) {
 			return s, count, err
+		}
+		if o.OnDemand == nil {
+			return s, count, r.explainMissing(ctx, q.Name, o, err)
 		}
 		create := r.Groups.Create
 		if errors.Is(err, protocol.ErrDormant) {

@@ -75,7 +75,7 @@ func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, er
 		}
 		return nil
 	case o.OnDemand == nil:
-		return err
+		return c.router.explainMissing(ctx, c.name, &o, err)
 	}
 	ctx, cancel := scheduler.WithDeadline(ctx, c.router.Exec, c.deadline)
 	defer cancel()

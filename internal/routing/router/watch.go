@@ -40,6 +40,10 @@ func (r *Router) Watch(ctx context.Context, name string, query []byte, opts ...g
 // errLeft is returned when a watcher wants no more answers.
 var errLeft = errors.New("the watcher has left")
 
+// errUnordered makes a watcher ask for its first answer again. The query depends on the time, and the node's other
+// watchers have another answer from the same state. Either may be the older one, and their poll soon catches up.
+var errUnordered = errors.New("two answers come from the same state")
+
 // watcher is one call of Watch.
 type watcher struct {
 	*Router
@@ -61,6 +65,10 @@ func (w *watcher) run(ctx context.Context) error {
 		case err == nil:
 			if dormant, err = 0, w.watchGroup(ctx, first); errors.Is(err, protocol.ErrDormant) {
 				w.group-- // it may begin again
+			}
+			if err == errUnordered {
+				w.group--
+				err = nil
 			}
 			if errors.Is(err, group.ErrNoGroup) {
 				err = w.afterGroup(ctx, err)
@@ -119,6 +127,9 @@ func (w *watcher) watchGroup(ctx context.Context, first watch.Answer) error {
 	// A wait locks each channel that it waits for, so the watchers share only that of the subscription. It also ends when the node closes.
 	ctx, cancel := scheduler.WithCancel(ctx, w.Exec)
 	defer cancel()
+	if shared, _ := s.newest(); shared.known.Index == first.Index && !bytes.Equal(shared.body, first.Body) {
+		return cmp.Or(w.Backoff(ctx, 1, nil), errUnordered)
+	}
 	for seen := uint64(0); ; {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -291,7 +302,7 @@ func (r *Router) subscribe(name string, key subscriptionKey, first watch.Answer)
 	defer all.mu.Unlock()
 	s := all.byKey[key]
 	if s != nil {
-		s.offer(first)
+		s.offerNewer(first)
 	} else {
 		s = &subscription{name: name, key: key}
 		s.offer(first)
@@ -332,7 +343,22 @@ func (r *Router) dropSubscription(s *subscription) {
 func (s *subscription) offer(a watch.Answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a.Index < s.last.known.Index || a.Body == nil {
+	if a.Index >= s.last.known.Index {
+		s.take(a)
+	}
+}
+
+// offerNewer is offer for the first answer of a watcher, which counts only if it comes from a newer state.
+func (s *subscription) offerNewer(a watch.Answer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if a.Index > s.last.known.Index {
+		s.take(a)
+	}
+}
+
+func (s *subscription) take(a watch.Answer) {
+	if a.Body == nil {
 		return
 	}
 	s.last.known.Index = a.Index

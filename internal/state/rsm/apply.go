@@ -188,6 +188,9 @@ func (c *command) run(command []byte) error {
 func (c *command) runWith(meta *group.Meta, o outbox.Outbox, command []byte) error {
 	s, out := c.state, &c.out
 	s.BecomeActive()
+	if s.machine.IsWrapped() { // its wrapper may run a query inside the command, which must not see this node's clock
+		s.machine.At(s.Meta(c.index))
+	}
 	out.Ran, out.Command = true, command
 	if out.Err = s.Announce(&s.Build, c.index, command); out.Err == nil {
 		out.Result, out.Err = s.machine.Run(meta, command, o)

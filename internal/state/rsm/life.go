@@ -38,7 +38,7 @@ func (s *State) facts() lifecycle.Facts {
 }
 
 // isBlank reports whether the group is new, or has ended, and no command has succeeded since.
-func (s *State) isBlank() bool { return s.Object.Blank() || s.Object == nil && s.Pristine() }
+func (s *State) isBlank() bool { return s.Object.Blank() || s.Object == nil && s.SeemsNew() }
 
 // Uncreated reports whether the group holds no object, because its type wants a command to create it.
 func (s *State) Uncreated() bool {

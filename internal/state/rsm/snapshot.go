@@ -139,8 +139,10 @@ func (s *State) RestoreStored(r io.Reader, index uint64, open rows.Opener) error
 		return nil
 	}
 	s.machine, s.unreadable = machine, schedule.FindUnreadable(&s.Timers, &s.Build, s.Timers.Operations())
-	if s.awaitsFirstCommand() || s.awaitsCreation() {
+	if s.awaitsFirstCommand() {
 		s.BecomeNew()
+	} else if s.awaitsCreation() {
+		s.SeemNew()
 	}
 	machine.At(s.present(s.Meta(index)))
 	return nil

@@ -25,7 +25,7 @@ func (s *State) takeOver() (data []byte, err error) {
 			err = program.NewPanic(nil, p)
 		}
 	}()
-	if err := s.machine.CheckWrapper(); err != nil || s.Pristine() {
+	if err := s.machine.CheckWrapper(); err != nil || s.SeemsNew() {
 		return nil, err
 	}
 	_, limit := s.Build.Definition().Object()
@@ -62,6 +62,9 @@ func (s *State) awaitsFirstCommand() bool {
 // snapshot of a group that was only added does not say so, but it has the state of a new group.
 func (s *State) awaitsCreation() (isNew bool) {
 	if d := s.Build.Definition(); d == nil || !d.NeedsCreation() || s.machine.Typed == nil {
+		return false
+	}
+	if s.Timers.Len() > 0 || s.Effects.Len() > 0 {
 		return false
 	}
 	defer func() { _ = recover() }() // the first command reports a panic of the program

@@ -436,7 +436,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "watcher-gets-an-older-answer", Hazard: 56, File: "internal/routing/router/watch.go", Level: ByFleets,
-		Old: "if a.Index < s.last.known.Index || a.Body == nil {", New: "if a.Body == nil {",
+		Old: "if a.Index >= s.last.known.Index {", New: "if a.Index >= s.last.known.Index || true {",
 		CaughtBy: "./internal/routing/router -run ^TestHazard56_",
 	},
 	{

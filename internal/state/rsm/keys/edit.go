@@ -51,7 +51,7 @@ func applyEdit(c *stage.Context, r *protocol.Command) ([]byte, error) {
 	if err := c.Refusal(); err != nil {
 		return nil, err
 	}
-	result, _, err := c.Run(stage.Command{Body: r.Body, Token: r.Token, Edit: true})
+	result, _, err := c.Run(stage.Command{Body: r.Body, Token: r.Token, Edit: true, Existing: !command.Creates()})
 	if keyed && err == nil && feature.EditContinuity.In(c.Rules) { // the fields of relation.Continuity
 		result = binary.AppendUvarint(binary.AppendUvarint(result, last), (c.Life()+1)/2)
 	}

@@ -3,7 +3,6 @@
 package keys
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -96,7 +95,7 @@ func command(c *stage.Context, r *protocol.Command) ([]byte, error) {
 		return protocol.EncodeResult(nil, nil, nil), nil // the caller goes on waiting, and needs its key again
 	}
 	answer := protocol.EncodeAnswer(result, err, int(c.Rules))
-	if _, uncreated := errors.AsType[*typedef.Uncreated](err); keyed && !refused && !uncreated {
+	if keyed && !refused && !typedef.IsUncreated(err) {
 		c.Remember(ledger.KeyFor(ledger.RecordKey, r.Key.ID), keyTime(c, r.Key), fingerprint, answer)
 	}
 	return answer, nil

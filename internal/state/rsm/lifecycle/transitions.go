@@ -18,6 +18,7 @@ const EndedSeal = math.MaxUint64
 type Life struct {
 	Sealed   uint64 // number of the removal that closed the group, EndedSeal if it ended itself, 0 if it is open
 	pristine bool   // no command has run on the machine, which is that of a new group
+	seemsNew bool   // see SeemNew
 }
 
 // Facts returns those that a Life and its ledger show.
@@ -40,7 +41,14 @@ func (l *Life) SealedError() error {
 func (l *Life) BecomeNew() { l.pristine = true }
 
 // BecomeActive says that the machine has run a command, or has come from a snapshot. An object becomes active by having a state.
-func (l *Life) BecomeActive() { l.pristine = false }
+func (l *Life) BecomeActive() { l.pristine, l.seemsNew = false, false }
+
+// SeemNew says that a snapshot has the state of a new group, but cannot show that no command has run. Replicas may
+// differ in this, so it must not affect how they apply an entry.
+func (l *Life) SeemNew() { l.seemsNew = true }
+
+// SeemsNew reports whether the group is Pristine, or has run no command since SeemNew.
+func (l *Life) SeemsNew() bool { return l.pristine || l.seemsNew }
 
 // Seal closes the group for a removal. It does nothing, and returns false, if a later removal has sealed the group or the group has ended.
 func (l *Life) Seal(removal uint64) bool {

@@ -66,6 +66,8 @@ type Command struct {
 	Token string // the name of the caller's token, if it has one
 	Room  int    // how many bytes of an object's result can be kept or sent on, 0 for all
 	Edit  bool   // it is an operator's edit, and no operation of the type
+	// Existing marks an edit that must not create its object.
+	Existing bool
 	// InVain is nil unless the command is tentative. A state machine sets it through typedef.MarkInVain.
 	InVain *bool
 }

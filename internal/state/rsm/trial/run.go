@@ -51,6 +51,9 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 		t.Unfit = true
 		return nil, err
 	}
+	if command.Existing && len(t.data) == 0 && t.State.Build.Definition().NeedsCreation() {
+		return nil, &typedef.Uncreated{Err: group.ErrNotFound}
+	}
 	t.noRoom, t.token = nil, command.Token
 	if t.outbox == nil {
 		t.outbox = &lentOutbox{t}

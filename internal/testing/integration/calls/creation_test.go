@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -191,12 +192,13 @@ func TestOneOfManyCallersCreatesANewObject(t *testing.T) {
 func TestHazard460_AGroupThatWasOnlyAddedHoldsNoObject(t *testing.T) {
 	t.Parallel()
 	s := newSavings()
+	lacksRow := group.Query0(s.Definition, "row", func(*int) (int, error) { return 0, group.ErrNotFound })
 	check := func(t *testing.T, node *fleet.Node) {
 		t.Helper()
 		ctx := t.Context()
 		var each, scanned []string
-		for a, err := range s.balance.Each(ctx, node, group.Filter{}) {
-			noErrors(t, err)
+		for a, err := range lacksRow.Each(ctx, node, group.Filter{}) {
+			failsWith(t, group.ErrNotFound)(0, err)
 			each = append(each, a.Group)
 		}
 		schema, err := testbed.Scanner(node).Schema(ctx)
@@ -218,7 +220,11 @@ func TestHazard460_AGroupThatWasOnlyAddedHoldsNoObject(t *testing.T) {
 		_, err := node.AddConsensusGroups(ctx, slices.Values([]string{"unused"}), 3, s)
 		noErrors(t, err, node.AddConsensusGroup(ctx, "added", 3, s), node.AddConsensusGroup(ctx, "tried", 3, s))
 		failsWith(t, group.ErrNotFound)(s.credit.Call(ctx, node, "tried", 1, group.WithKey("k")))
+		transfer := func() error {
+			return group.TransactWithKey(ctx, node, "t", s.credit.On("real", 0), s.credit.On("tried", 0))
+		}
 		gives(t, 0)(s.open.Call(ctx, node, "real", 0))
+		failsWith(t, group.ErrNotFound)(0, transfer())
 		check(t, node)
 
 		file, _ := backUp(t, node, view.BackupOptions{})
@@ -228,6 +234,22 @@ func TestHazard460_AGroupThatWasOnlyAddedHoldsNoObject(t *testing.T) {
 		gives(t, 1)(s.open.Call(ctx, node, "added", 1))
 		gives(t, 1)(s.open.Call(ctx, node, "tried", 1))
 		gives(t, 2)(s.credit.Call(ctx, node, "tried", 1, group.WithKey("k")))
+		noErrors(t, transfer())
+	})
+}
+
+func TestAnArchivedObjectIsNotReportedAsMissing(t *testing.T) {
+	t.Parallel()
+	s := newSavings()
+	onEveryCaller(t, s, func(t *testing.T, c group.Caller, node *fleet.Node) {
+		if node == nil {
+			return // package grouptest has no archives
+		}
+		gives(t, 1)(s.open.Call(t.Context(), node, "ann", 1))
+		noErrors(t, node.RemoveConsensusGroup(t.Context(), "ann", fleet.Keep()))
+		if _, err := s.credit.Call(t.Context(), c, "ann", 1); !strings.Contains(fmt.Sprint(err), "is archived") {
+			t.Errorf("the error is %v", err)
+		}
 	})
 }
 
@@ -272,6 +294,8 @@ func TestDoctorWarnsBeforeATypeReachesMaxLingering(t *testing.T) {
 func TestTheAPIAnswersAsHTTPStatusSays(t *testing.T) {
 	t.Parallel()
 	s, cfg := newSavings(), testConfig(t, "n1")
+	crash := group.Command0(s.Definition, "crash", func(*int) (int, error) { panic("a bug") })
+	full := group.Command0(s.Definition, "full", func(*int) (int, error) { return 0, group.ErrTooManyPending })
 	cfg.Types = append(cfg.Types, s)
 	node := activate(t, "z", cfg)
 	statusOf := func(err error) int {
@@ -286,6 +310,12 @@ func TestTheAPIAnswersAsHTTPStatusSays(t *testing.T) {
 	gives(t, 1)(s.open.Call(ctx, node, "ann", 1))
 	_, exists := s.open.Call(ctx, node, "ann", 1)
 	_, own := s.credit.Call(ctx, node, "ann", -5)
+	for want, o := range map[int]*group.Operation0[int, int]{500: crash, 503: full} {
+		_, err := o.Call(ctx, node, "ann")
+		if got, _ := group.HTTPStatus(err); got != want || statusOf(err) != 422 {
+			t.Errorf("%v: the status is %d, want %d; the API answers %d", err, got, want, statusOf(err))
+		}
+	}
 	all := []error{missing, exists, own}
 	for i, want := range []int{404, 409, 422} {
 		gives(t, want)(statusOf(all[i]), nil)

@@ -111,7 +111,8 @@ func TestAFunctionIsNotBlamedForTheCallsOfOthers(t *testing.T) {
 				done := make(chan error)
 				go func() { _, err := s.credit.Call(ctx, node, "busy", 1); done <- err }()
 				_, audited := s.topUp.Call(ctx, node, "audit", 1)
-				err = errors.Join(err, audited, <-done)
+				_, once := s.credit.Call(ctx, node, "busy", 0, group.WithKey("once"))
+				err = errors.Join(err, audited, once, <-done)
 			}
 			return cents, err
 		}))
