@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { historyPanel } from './history.js';
 import { command, quiet, segment, table, tag } from './parts.js';
 import { changed, mostShown, outcome, request, section, seen } from './reads.js';
-import { rowsPanel } from './rows.js';
+import { followAddress, rowsPanel } from './rows.js';
 import { bytes, clock, count, now, number, operand, since } from './words.js';
 
 function formatted(value) {
@@ -31,9 +31,10 @@ export function readTables() {
 }
 
 // inside returns the panels for a group.
-export function inside(g) {
+export function inside(g, page) {
   if (['catalog', '.', '..'].includes(g.name)) return false; // a browser removes . and .. from a path
   seen.name = g.name;
+  followAddress(page);
   if (!seen.types || seen.types.error && now() - seen.types.at > 5000) request('types', 'types', (all) => ({ all }));
   return [h('div', { class: 'columns', 'data-key': 'inside' }, statePanel(g), queryPanel(g)), tablesPanel(g), rowsPanel(), historyPanel(g)];
 }

@@ -4,6 +4,7 @@ import { act } from './acts.js';
 import { h, update } from './dom.js';
 import * as fleet from './fleet.js';
 import { readHistory, readHistoryOfRow } from './history.js';
+import { findKey, index, indexes } from './indexes.js';
 import * as inside from './inside.js';
 import { groups, happened, moving } from './lists.js';
 import { allowActs, copy } from './parts.js';
@@ -13,8 +14,8 @@ import { Stream } from './stream.js';
 import { group, node } from './things.js';
 import { clock, count, now } from './words.js';
 
-const pages = { '': fleet, groups, moves: moving, events: happened, group, node };
-const links = [['', 'Fleet'], ['groups', 'Groups'], ['moves', 'Moves'], ['events', 'Events']];
+const pages = { '': fleet, groups, moves: moving, events: happened, group, node, indexes, index };
+const links = [['', 'Fleet'], ['groups', 'Groups'], ['moves', 'Moves'], ['events', 'Events'], ['indexes', 'Indexes']];
 
 const main = document.getElementById('main');
 const search = document.getElementById('search');
@@ -62,7 +63,7 @@ function render() {
   update(document.getElementById('nav'), h('nav', { id: 'nav', 'aria-label': 'Pages' }, links.map(([name, text], i) =>
     h('a', { href: `#/${name}`, title: `Press ${i + 1}`, 'aria-current': page.name === name && 'page' }, text, name === '' && problems > 0 && h('span', { class: 'badge' }, String(problems))))));
   connection(status);
-  document.title = `${problems ? `(${problems}) ` : ''}${page.thing || links.find(([name]) => name === page.name)[1]} · raftfleet`;
+  document.title = `${problems ? `(${problems}) ` : ''}${page.thing || (links.find(([name]) => name === page.name)?.[1] ?? page.name)} · raftfleet`;
 }
 
 // connection says whether what the page shows is current, and where else to look.
@@ -95,6 +96,7 @@ document.addEventListener('submit', (event) => {
   event.preventDefault();
   if (event.target.id === 'query') return inside.runQuery(event.target);
   if (event.target.id === 'find-rows') return rows.searchRows(event.target);
+  if (event.target.id === 'find-key') return findKey(event.target);
   if (event.target.id === 'history') return readHistory(event.target);
   reads.forget();
   sessionStorage.setItem(stored, new FormData(event.target).get('token').trim());

@@ -8,6 +8,10 @@ export const segment = (name) => (name === '.' || name === '..' ? name.replaceAl
 
 export const groupLink = (name) => h('a', { class: 'name', href: `#/group/${encodeURIComponent(name)}` }, name);
 
+// rowAddress returns the address of a group's page with a search for rows: {table, index, key, from, reverse}.
+export const rowAddress = (name, search) =>
+  `#/group/${encodeURIComponent(name)}?${new URLSearchParams(Object.entries(search).filter(([, value]) => value))}`;
+
 export const nodeLink = (name) => h('a', { class: 'name', href: `#/node/${encodeURIComponent(name)}` }, name);
 
 export const dot = (tone) => h('span', { class: `dot ${tone}`, 'aria-hidden': 'true' });

@@ -9,7 +9,7 @@ export const pageRows = 20;
 const patience = 20_000; // milliseconds; the node gives up after 15 s
 
 let session = null; // {token, changed}, see connect
-export let seen = {}; // of the open group: {name, types, state, query, result, tables, search, rows, opened, filter, changes, older}
+export let seen = {}; // of the open group: {name, page, types, state, query, result, tables, search, rows, opened, filter, changes, older}, or of an index: {page, hits}
 
 // connect says where the token is, and what to call when there is more to show.
 export function connect(token, changed) {

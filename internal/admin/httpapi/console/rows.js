@@ -3,7 +3,7 @@
 import { cell, columnsOf, shortened } from './cells.js';
 import { h } from './dom.js';
 import { binaryKey, readableKey } from './keys.js';
-import { quiet, segment } from './parts.js';
+import { quiet, rowAddress, segment } from './parts.js';
 import { changed, mostShown, outcome, pageRows, request, section, seen } from './reads.js';
 import { clock, count, number } from './words.js';
 
@@ -18,8 +18,33 @@ function read(search) {
     // What looks like a UUID or base64 may be stored as text or as bytes.
     const missed = page.rows.length === 0 && trail.length === 0 && seen.search === search;
     if (missed && binaryKey(key) !== key) read({ ...search, key: binaryKey(key), guessed: true });
+    else if (search.linked && seen.search === search) reveal(page);
     return page;
   });
+}
+
+// reveal scrolls to the rows that a link has asked for. If there is only one, it shows all of it.
+function reveal(page) {
+  if (page.rows.length === 1) seen.opened = 0;
+  setTimeout(() => document.querySelector('[aria-label=Rows]')?.scrollIntoView()); // after they are drawn
+}
+
+// show reads a page, and puts its search into the address, so that it can be shared.
+function show(search) {
+  const { table, index, typed, from, reverse } = search;
+  const address = rowAddress(seen.name, { table, index, key: !from && typed, from, reverse });
+  seen.page.query = new URLSearchParams(address.split('?')[1]);
+  if (address !== location.hash) history.pushState(null, '', address);
+  read({ ...search, linked: false });
+}
+
+// followAddress runs the search in the address of a page, once.
+export function followAddress(page) {
+  if (seen.page === page) return;
+  Object.assign(seen, { page, search: null, rows: null });
+  const [table, index, key, first, reverse] = ['table', 'index', 'key', 'from', 'reverse'].map((name) => page.query.get(name) ?? '');
+  const from = /^\d+$/.test(first) && first;
+  if (table) read({ table, form: ++opened, index, key, typed: from || key, from, reverse: reverse === 'true', trail: [], linked: true });
 }
 
 // cursorBefore returns the cursor of the page of a stream that begins with item n.
@@ -27,19 +52,20 @@ const cursorBefore = (n, reverse) => (reverse ? String(n + 1n) : n > 0n && Strin
 
 let opened = 0; // each click on a table gets an empty form
 
-export const openTable = (table) => read({ table, form: ++opened, index: '', key: '', reverse: false, trail: [] });
+export const openTable = (table) => show({ table, form: ++opened, index: '', key: '', reverse: false, trail: [] });
 
 export function searchRows(form) {
   const fields = new FormData(form);
   const from = seen.search.about?.stream && fields.get('key').match(/^\s*(\d+)(-\w+)?\s*$/)?.[1]; // a number or a position
-  read({ ...seen.search, index: fields.get('index') ?? '', key: from ? '' : fields.get('key'), from, guessed: false, trail: [] });
+  const typed = fields.get('key');
+  show({ ...seen.search, index: fields.get('index') ?? '', key: from ? '' : typed, typed, from, guessed: false, trail: [] });
 }
 
 export function turnPage(to) {
   const { reverse, trail } = seen.search;
-  if (to === 'reverse') read({ ...seen.search, reverse: !reverse, trail: [] });
-  else if (to === 'back') read({ ...seen.search, trail: trail.slice(0, -1) });
-  else if (seen.rows.next) read({ ...seen.search, trail: [...trail, seen.rows.next] });
+  if (to === 'reverse') show({ ...seen.search, reverse: !reverse, trail: [] });
+  else if (to === 'back') show({ ...seen.search, trail: trail.slice(0, -1) });
+  else if (seen.rows.next) show({ ...seen.search, trail: [...trail, seen.rows.next] });
 }
 
 // openRow shows or hides the whole row at a position of the page.
@@ -67,20 +93,21 @@ function nothing({ key, from, reverse, trail }) {
   return key ? 'No row has this key.' : 'There are no rows.';
 }
 
-function searchForm({ form, about }) {
+function searchForm({ form, about, index, typed }) {
   const label = about?.stream ? 'Number' : 'Key, or its first parts';
   return h('form', { id: 'find-rows', 'data-key': `search ${form}` },
     h('select', { name: 'index', 'aria-label': 'Search by' }, h('option', { value: '' }, about?.stream ? 'From number' : 'By key'),
-      about?.indexes?.map((x) => h('option', { value: x.name }, `By index ${x.name}`))),
-    h('input', { name: 'key', 'aria-label': label, placeholder: label, autocomplete: 'off', spellcheck: 'false' }),
+      about?.indexes?.map((x) => h('option', { value: x.name, selected: x.name === index }, `By index ${x.name}`))),
+    h('input', { name: 'key', value: typed, 'aria-label': label, placeholder: label, autocomplete: 'off', spellcheck: 'false' }),
     h('button', { type: 'submit' }, 'Find'));
 }
 
 function grid(rows, { table, index, about }) {
   const { columns, more } = columnsOf(rows.map((r) => r.value));
   const heading = (name, type) => h('th', { scope: 'col', class: type === 'number' && 'number' }, h('bdi', {}, name), h('span', { class: 'type' }, type));
+  const link = (r) => rowAddress(seen.name, { table, [about.stream ? 'from' : 'key']: r.key });
   const own = [ // the columns that are no fields
-    { name: about.stream ? 'Number' : 'Key', of: (r) => h('code', {}, shortened(readableKey(r.key))) },
+    { name: about.stream ? 'Number' : 'Key', of: (r) => h('a', { href: link(r), title: 'Link to this row' }, h('code', {}, shortened(readableKey(r.key)))) },
     index && { name: `Index ${index}`, of: (r) => h('code', {}, shortened(readableKey(r.indexed))) },
     about.stream && { name: 'Appended', of: (r) => cell(r.time, 'time') },
   ].filter(Boolean);

@@ -4,6 +4,7 @@ import { h } from './dom.js';
 import { inside } from './inside.js';
 import { groupTable } from './lists.js';
 import { command, dot, events, facts, groupLink, isUrgent, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
+import { afterShards, skipShards } from './shards.js';
 import { bytes, clock, count, number, operand, progress, rate, since } from './words.js';
 import { nodeState } from './zones.js';
 
@@ -18,7 +19,7 @@ export const group = {
     const g = status.answer;
     if (g.unused) {
       return [h('section', { class: 'summary', 'data-key': 'summary' }, title('off', ' ', tag(g.type)),
-        facts([['State', 'not used yet: it gets its members with its first command'], ['Replicas', number(g.replicas)]])), inside(g)];
+        facts([['State', 'not used yet: it gets its members with its first command'], ['Replicas', number(g.replicas)]])), inside(g, page)];
     }
     const ledger = g.pending?.ledger;
     return [
@@ -36,7 +37,7 @@ export const group = {
         ])),
       g.problems.length > 0 && problems(g.problems),
       panel('Members', status, () => members(g)),
-      inside(g),
+      inside(g, page),
       h('div', { class: 'columns' },
         h('div', {}, size(g), ledger && owed(ledger, g.name), pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
         panel('Elections and moves', history, (list) => events(list, g.name))),
@@ -118,11 +119,17 @@ const undrain = (n) => command(`fleetctl node undrain ${operand(n.name)}`, {
   text: 'Use again', path: `nodes/${inPath(n)}/undrain`, question: `Let node ${n.name} have members again?`,
 });
 
+const groupsShown = 20;
+
+const groupsOn = (name, after) => `/v1/groups?${new URLSearchParams({ node: name, limit: groupsShown, load: true, after })}`;
+
 export const node = {
-  questions: (page) => [`/v1/nodes/${segment(page.thing)}/check`, `/v1/nodes/${segment(page.thing)}/drain`, `/v1/groups?node=${encodeURIComponent(page.thing)}&limit=20&load=true`, '/v1/balance/skew'],
+  questions: (page) => [`/v1/nodes/${segment(page.thing)}/check`, `/v1/nodes/${segment(page.thing)}/drain`, '/v1/balance/skew',
+    groupsOn(page.thing, ''), groupsOn(page.thing, afterShards)],
   show: (page, answer) => {
     const status = answer('/v1/status');
-    const [check, drain, groups, skew] = node.questions(page).map(answer);
+    const [check, drain, skew, ...lists] = node.questions(page).map(answer);
+    const groups = skipShards(...lists);
     if (!status?.answer) return panel('Node', status, () => []);
     const n = status.answer.nodes.find((one) => one.name === page.thing || one.id === page.thing);
     if (!n) return quiet(`The fleet has no node ${page.thing}.`);
@@ -149,7 +156,8 @@ export const node = {
       ], n.state === 'active' ? command(`fleetctl node drain ${operand(n.name)}`, {
         text: 'Drain', path: `nodes/${inPath(n)}/drain`, question: `Move all members away from node ${n.name}, so that it can be stopped?`,
       }) : n.state === 'inactive' && undrain(n)),
-      panel('Its groups', groups, (list) => (list.length === 0 ? quiet('It has no members.') : groupTable(list)), h('a', { href: `#/groups?node=${encodeURIComponent(n.name)}` }, 'all')),
+      panel('Its groups', groups, (list) => (list.length === 0 ? quiet(groups.skipped ? 'It has only shards of global indexes.' : 'It has no members.')
+        : groupTable(list.slice(0, groupsShown))), h('a', { href: `#/groups?node=${encodeURIComponent(n.name)}` }, 'all')),
     ];
   },
 };
