@@ -2,6 +2,9 @@ package httpapi
 
 import "strings"
 
+// MaxStreams is how many requests a connection of HTTP/2 carries at a time.
+const MaxStreams = maxStreams
+
 // Routes returns all routes of the API, without the files of the console.
 func (s *Server) Routes() []string {
 	var all []string

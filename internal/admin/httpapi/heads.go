@@ -163,12 +163,7 @@ func (c *meteredConn) parsed(r *http.Request) {
 func (c *meteredConn) admitted() {
 	c.update(func() {
 		c.enter(headAdmitted)
-		if u := &c.unserved; !u.accepted {
-			held := u.held
-			u.hold(0)
-			u.accepted = true
-			u.hold(held)
-		}
+		c.unserved.markAccepted()
 	})
 }
 
@@ -212,6 +207,15 @@ func (c *meteredConn) enter(p headPhase) {
 	c.hold(0)
 	if p == headClosed {
 		c.unserved.hold(0)
+	}
+}
+
+// markAccepted moves the memory to the pool of accepted requests.
+func (o *headHolder) markAccepted() {
+	if held := o.held; !o.accepted {
+		o.hold(0)
+		o.accepted = true
+		o.hold(held)
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 
 const (
 	// maxStreams is how many requests a connection carries at a time. The pages of one browser share a connection.
-	maxStreams = 32
+	// Each watch or waiting call keeps a stream, and at the limit all further requests wait in the client.
+	maxStreams = 256
 	// mostUnserved is how many such heads the server holds at most: a head and trailers for each handler, four times as many heads and one more in its
 	// queue, and the one that it has just read.
 	mostUnserved = 6*maxStreams + 2

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -101,6 +102,14 @@ func (r *frameRig) occupy(conn net.Conn, stream uint32, group string) {
 	<-r.node.began
 }
 
+// occupyAll starts commands on a new connection, each for a group of its own, and returns the next free stream.
+func (r *frameRig) occupyAll(conn net.Conn, prefix string, commands int) (next uint32) {
+	for next = 1; next < 2*uint32(commands); next += 2 {
+		r.occupy(conn, next, fmt.Sprint(prefix, next))
+	}
+	return next
+}
+
 // pingOver returns when the server has read all that was sent.
 func pingOver(conn net.Conn) error {
 	_, err := conn.Write(frame(pingFrame, 0, 0, make([]byte, 8)))
@@ -114,11 +123,9 @@ func TestHeadsOfHTTP2CountWhileNoHandlerHasThem(t *testing.T) {
 		fill        func(r *frameRig, conn net.Conn, group string)
 	}{
 		"canceled behind running requests": {6, func(r *frameRig, conn net.Conn, group string) {
-			for stream := uint32(1); stream < 2*32; stream += 2 {
-				r.occupy(conn, stream, group)
-			}
+			next := r.occupyAll(conn, group, httpapi.MaxStreams)
 			r.send(conn, cancel(1))
-			for stream := uint32(101); stream < 101+2*110; stream += 2 {
+			for stream := next; stream < next+2*110; stream += 2 {
 				r.send(conn, frame(headersFrame, endStream|endHeaders, stream, r.head(group, 1700)), cancel(stream))
 			}
 		}},
@@ -167,16 +174,14 @@ func TestAnUnfinishedHeadOfHTTP2CountsBesideAnAcceptedRequest(t *testing.T) {
 	}
 }
 
-// Go's client opens up to 100 streams before it has learned the limit.
+// A client may open any number of streams before it has learned the limit.
 func TestRefusedStreamsOfHTTP2DoNotCount(t *testing.T) {
 	r := newFrameRig(t, false)
 	var all []net.Conn
 	for i := range 8 { // the refused heads would have 170 MiB
 		all = append(all, r.dial())
-		for stream := uint32(1); stream < 2*32; stream += 2 {
-			r.occupy(all[i], stream, strings.Repeat("g", 1+i))
-		}
-		for stream := uint32(101); stream < 101+2*100; stream += 2 {
+		next := r.occupyAll(all[i], strings.Repeat("g", 1+i), httpapi.MaxStreams)
+		for stream := next; stream < next+2*100; stream += 2 {
 			r.send(all[i], frame(headersFrame, endStream|endHeaders, stream, r.head("g", 1700)))
 			r.must(awaitFrame(all[i], resetFrame, 0))
 		}
@@ -205,4 +210,41 @@ func TestStrangersDoNotPushOutAConnectionWithAcceptedRequests(t *testing.T) {
 		t.Error("the oldest stranger is still connected")
 	}
 	r.must(errors.Join(pingOver(trailers), pingOver(continued)))
+}
+
+func TestOneConnectionOfHTTP2CarriesARequestBeside250ThatWait(t *testing.T) {
+	r := newFrameRig(t, true)
+	conn := r.dial()
+	for stream := uint32(1); stream <= 2*250+1; stream += 2 {
+		r.send(conn, frame(headersFrame, endHeaders, stream, r.head(fmt.Sprint("g", stream), 0)),
+			frame(dataFrame, endStream, stream, []byte("1")))
+	}
+	refused := make(chan error, 1)
+	go func() { refused <- awaitFrame(conn, resetFrame, 0) }() // it ends when the test closes the connection
+	for running := range 251 {
+		select {
+		case <-r.node.began:
+		case err := <-refused:
+			t.Fatalf("a stream was refused while %d were running: %v", running, err)
+		}
+	}
+}
+
+func TestStreamsOfHTTP2CountWhileTheyWaitForTheirBodies(t *testing.T) {
+	integration.Only(t)
+	r := newFrameRig(t, false)
+	var all []net.Conn
+	for i := range 14 { // about 150 MiB, in heads that are too short to count as request memory
+		all = append(all, r.dial())
+		for stream := uint32(1); stream < 2*250; stream += 2 {
+			r.send(all[i], frame(headersFrame, endHeaders, stream, r.head("g", 100)))
+		}
+		r.occupy(all[i], 2*250+1, fmt.Sprint("g", i))
+	}
+	if pingOver(all[0]) == nil {
+		t.Error("the oldest connection is still open")
+	}
+	if err := pingOver(all[len(all)-1]); err != nil {
+		t.Errorf("more connections were closed than the limit requires: %v", err)
+	}
 }
