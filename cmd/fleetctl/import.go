@@ -52,7 +52,7 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 		if title := one.findings.Title; len(title) > 0 {
 			a.warn("%s: skipped %s above the heading as a title, beginning with line %d: %.60q", one.name, plural(len(title), "line"), title[0].Line, title[0].Text)
 		}
-		if doubt := one.findings.Doubt; doubt != nil {
+		for _, doubt := range one.findings.Warnings() {
 			a.warn("%s: %v", one.name, doubt)
 		}
 		if rows += s.Rows; s.Rows == 0 && problems == 0 && len(table) > 0 {

@@ -20,6 +20,7 @@ import (
 type importFlags struct {
 	dataimport.Options
 	mode, zone, decimal, separator string
+	unit                           string
 	columns                        []string
 	dryRun, restart, yes           bool
 	ignoreUnused, keepChanges      bool
@@ -58,10 +59,12 @@ func newImport(a *app) *cobra.Command {
 	flags.StringArrayVar(&f.columns, "column", nil, "FROM=TO reads a column of the file into one of another name, and FROM= leaves it out; can be repeated")
 	flags.BoolVar(&f.ignoreUnused, "ignore-unused-columns", false, "allow --column to name a column that the file does not have")
 	flags.BoolVar(&f.ignoreVersions, "ignore-versions", false, "import the values of an export as they are, even if they lack a migration")
-	flags.StringVar((*string)(&f.Format), "format", "", "csv, or text for the text format of PostgreSQL's COPY; needed only if the file could be either")
+	flags.StringVar((*string)(&f.Format), "format", "",
+		"csv, json, or text for the text format of PostgreSQL's COPY; needed only if the file is ambiguous")
 	flags.IntVar(&f.SkipLines, "skip-lines", 0, "leave out this many lines at the beginning of the file")
 	flags.StringVar(&f.zone, "zone", "", "zone of times that have none, such as UTC or Europe/Berlin")
 	flags.StringVar(&f.decimal, "decimal", "", "decimal mark of numbers: . or ,")
+	flags.StringVar(&f.unit, "duration-unit", "", "unit of durations that are plain numbers: ns, us, ms, s, m or h")
 	flags.StringVar(&f.separator, "separator", "", "separator of CSV, if it is not a comma, a semicolon, a tab or |")
 	flags.BoolVar(&f.RawText, "raw-text", false, "keep text that is not UTF-8 as it is, instead of failing")
 	flags.BoolVar(&f.dryRun, "dry-run", false,
@@ -75,6 +78,11 @@ func newImport(a *app) *cobra.Command {
 // strayEnd matches a prefix with a space after its last mark, as in "channel/ ". One such as "room " is meant to end with a space.
 var strayEnd = regexp.MustCompile(`(^|[^\pL\pN])\s$`)
 
+var durationUnits = map[string]time.Duration{
+	"ns": time.Nanosecond, "us": time.Microsecond, "ms": time.Millisecond,
+	"s": time.Second, "m": time.Minute, "h": time.Hour,
+}
+
 func (f *importFlags) parse() (err error) {
 	switch {
 	case !slices.Contains([]relation.Mode{relation.Insert, relation.Replace, relation.Update}, relation.Mode(f.mode)):
@@ -85,8 +93,10 @@ func (f *importFlags) parse() (err error) {
 		return usagef("give one or the other", "--restart excludes --keep-changes")
 	case strayEnd.MatchString(f.ObjectPrefix):
 		return usagef("remove the space", "--object-prefix is %q", f.ObjectPrefix)
-	case !slices.Contains([]dataimport.Format{"", dataimport.CSV, dataimport.CopyText}, f.Format):
-		return usagef("use csv or text; JSON Lines and SQLite need no --format", "--format is %q", f.Format)
+	case !slices.Contains([]dataimport.Format{"", dataimport.CSV, dataimport.CopyText, dataimport.JSONLines}, f.Format):
+		return usagef("use csv or text, or json for JSON Lines; SQLite needs no --format", "--format is %q", f.Format)
+	case f.unit != "" && durationUnits[f.unit] == 0:
+		return usagef("use ns, us, ms, s, m or h", "--duration-unit is %q", f.unit)
 	case f.SkipLines < 0:
 		return usagef("give a number of lines", "--skip-lines is %d", f.SkipLines)
 	case f.Format == dataimport.CopyText && f.separator == `\`:
@@ -100,6 +110,7 @@ func (f *importFlags) parse() (err error) {
 		return usagef("", "--object is %q: %v", f.Object, err)
 	}
 	f.Parser.Decimal, f.Separator = (f.decimal + "\x00")[0], (f.separator + "\x00")[0]
+	f.Parser.Unit = durationUnits[f.unit]
 	if f.zone != "" {
 		if f.Parser.Zone, err = time.LoadLocation(f.zone); err != nil {
 			return usagef("use a name such as UTC or America/New_York", "--zone is %q", f.zone)
@@ -127,6 +138,9 @@ func (f *importFlags) identity(fleet string, filesSum []byte, table []string) st
 		[]string{f.mode, f.Object, f.ObjectColumn, f.ObjectPrefix, f.zone, f.decimal, f.separator})
 	if f.Format == dataimport.CopyText {
 		text = append(text, f.Format...)
+	}
+	if f.Parser.Unit > time.Nanosecond {
+		text = fmt.Appendf(text, " unit %s", f.unit)
 	}
 	if f.SkipLines > 0 {
 		text = fmt.Appendf(text, " skip %d", f.SkipLines)

@@ -153,10 +153,13 @@ func (in *inputs) addFile(path string, t *relation.Table) error {
 	if err != nil {
 		return err
 	}
+	o := in.options
+	if exported.Version != 0 {
+		o.Parser.Unit = cmp.Or(o.Parser.Unit, time.Nanosecond) // as export writes them
+	}
 	if !strings.EqualFold(filepath.Base(path), t.Name+filepath.Ext(path)) {
 		exported.Version = 0 // it is that of another table
 	}
-	o := in.options
 	o.Findings, o.RawText = new(dataimport.Findings), o.RawText || exported.RawText
 	rows := func(yield func(*dataimport.Row, error) bool) {
 		dataimport.Text(io.NewSectionReader(f, 0, size), t, o)(yield)
@@ -211,7 +214,10 @@ func (in *inputs) addDatabase(path string, only *relation.Table) error {
 			return err
 		}
 		if t != nil {
-			o.Findings = new(dataimport.Findings)
+			o.Findings, o.Parser.Unit = new(dataimport.Findings), in.options.Parser.Unit
+			if versions[name] != 0 {
+				o.Parser.Unit = cmp.Or(o.Parser.Unit, time.Nanosecond) // as export writes them
+			}
 			in.all = append(in.all, input{path + ", table " + name, t, dataimport.Values(db.Rows(name), t, o), o.Findings, versions[name]})
 		}
 	}

@@ -60,3 +60,18 @@ func TestSkippedLinesAreInTheIdentityOfAnImport(t *testing.T) {
 		t.Error("an import with --skip-lines would continue one without it")
 	}
 }
+
+func TestTheUnitOfDurationsIsCheckedAndInTheIdentityOfAnImport(t *testing.T) {
+	f := importFlags{mode: "insert"}
+	plain := f.identity("fleet", nil, nil)
+	for unit, same := range map[string]bool{"ns": true, "s": false} {
+		f.unit = unit
+		if err := f.parse(); err != nil || (f.identity("fleet", nil, nil) == plain) != same {
+			t.Errorf("with the unit %s, the identity should be the same: %v; error %v", unit, same, err)
+		}
+	}
+	f.unit = "days"
+	if f.parse() == nil {
+		t.Error("an unknown unit is accepted")
+	}
+}

@@ -16,6 +16,8 @@ type heading struct {
 	separator byte
 	line      int // not counting Options.SkipLines
 	quoted    bool
+	spaced    bool // a name has spaces around it
+	padded    bool // each separator has, so such spaces are no part of the fields below either
 	names     []string
 	targets   []target
 }
@@ -35,6 +37,7 @@ func (r *reader) readCSV(in io.Reader, head []byte, marked bool) {
 		return
 	}
 	records := r.records(in, separator)
+	r.separated = true
 	r.Parser.Points = separator != ';' || r.Format == CopyText
 	h := r.readHeading(records, separator, above)
 	if h == nil {
@@ -53,6 +56,10 @@ func (r *reader) readCSV(in io.Reader, head []byte, marked bool) {
 		if r.blank(h, fields) {
 			continue
 		}
+		if h.padded {
+			trimPadding(fields)
+		}
+		r.doubtSpaces(h, fields)
 		if column, doubt := format.doubt(fields); doubt != "" {
 			r.problem(column, doubt+": "+chooseFormat)
 			return

@@ -19,6 +19,9 @@ const (
 	CopyText Format = "text"
 )
 
+// JSONLines says that each line is JSON as it is, without the escapes of the text format.
+const JSONLines Format = "json"
+
 const chooseFormat = "give --format csv, or --format text for the text format of PostgreSQL's COPY"
 
 // A formatCheck finds the fields to which CSV and the text format give different values, unless the file shows that it is CSV.
@@ -38,7 +41,8 @@ type formatCheck struct {
 
 // newFormatCheck looks at the first bytes of the file. edited says that it has a title or a byte order mark, as when a spreadsheet has saved it.
 func (r *reader) newFormatCheck(h *heading, head []byte, edited bool) *formatCheck {
-	c := &formatCheck{heading: h, columns: make([]*relation.Column, len(h.names)), given: r.Format != "", isCSV: h.quoted, edited: edited}
+	c := &formatCheck{heading: h, columns: make([]*relation.Column, len(h.names)), given: r.Format != "", edited: edited}
+	c.isCSV = h.quoted || h.padded
 	c.trustQuotes = edited || h.separator == ','
 	c.trustEmpty = c.trustQuotes
 	for i, t := range h.targets {

@@ -82,6 +82,7 @@ func (r *reader) readHeading(records *tabular.CSVReader, separator byte, above i
 		if n == above {
 			h.line, h.names = records.Line, trimmedTexts(fields)
 			h.quoted = slices.ContainsFunc(fields, func(f tabular.Field) bool { return f.Quoted })
+			h.spaced, h.padded = slices.ContainsFunc(fields, hasOuterSpace), isPadded(fields)
 		} else if line := titleLine(r.row.Line, fields, separator); line.Text != "" {
 			title = append(title, line)
 		}
@@ -120,6 +121,8 @@ func (r *reader) mayBeData(h *heading, line TitleLine) bool {
 	if separated.MatchString(line.Text) {
 		return true
 	}
+	parser := r.Parser
+	parser.OnNoUnit = nil // the line is not imported
 	values, telling := 0, len(h.names) == 1
 	for i, text := range line.fields {
 		if text == "" {
@@ -133,7 +136,7 @@ func (r *reader) mayBeData(h *heading, line TitleLine) bool {
 			continue
 		}
 		c := &r.table.Columns[column]
-		if _, err := r.Parser.Text(c.Type, []byte(text)); err != nil {
+		if _, err := parser.Text(c.Type, []byte(text)); err != nil {
 			return false
 		}
 		isKey := slices.Equal(r.table.Key, []string{c.Field}) && len(line.fields) == len(h.names)

@@ -5,6 +5,7 @@
 //	csv.go      CSV as people and programs save it, and the text format of COPY
 //	heading.go  finding the heading, and telling a title from data
 //	format.go   noticing where those two formats would give different values
+//	doubts.go   noticing other values that may not mean what they are read as
 //	import.go   checking a file, and sending it in batches that are applied once
 //	compare.go  comparing a file with the stored rows: before an import, and when one continues
 //	duplicates.go  finding the keys of unique global indexes that are taken
@@ -45,8 +46,11 @@ type Findings struct {
 	Title []TitleLine
 	// Named has the keys of Options.Columns that name a column of the file. It is nil if the file names no columns at all.
 	Named map[string]bool
-	// Doubt is about the first field that was read as CSV, but may mean something else.
+	// Doubt is about the first value that may mean something else in the text format of COPY.
 	Doubt *Problem
+
+	spaces *Problem            // about the first text that has kept spaces at its ends
+	units  map[string]*Problem // by column, about its first duration without a unit; nil if those are nanoseconds
 }
 
 // A Row is one of a file.
@@ -101,12 +105,17 @@ type reader struct {
 	failed bool // the row has had a problem
 	yield  func(*Row, error) bool
 	ended  bool // yield wants no more
+
+	column    int  // of the table, whose field is being parsed
+	separated bool // the file is CSV, or has the text format
 }
 
 func newReader(t *relation.Table, o Options, yield func(*Row, error) bool) *reader {
 	o.ObjectColumn = cmp.Or(o.ObjectColumn, relation.ObjectColumn)
 	o.Findings = cmp.Or(o.Findings, new(Findings))
-	return &reader{Options: o, table: t, row: Row{Cells: make([]relation.Value, len(t.Columns))}, yield: yield}
+	r := &reader{Options: o, table: t, row: Row{Cells: make([]relation.Value, len(t.Columns))}, yield: yield}
+	r.Parser.OnNoUnit = r.doubtUnit
+	return r
 }
 
 // Column returns the position of the column that people may mean by a name, or -1.
@@ -219,6 +228,7 @@ func (r *reader) set(t target, name string, parse func(relation.Type) (relation.
 	}
 	if t.column >= 0 {
 		var err error
+		r.column = t.column
 		if r.row.Cells[t.column], err = sqlview.Store(r.table, t.column, &r.Parser, parse); err != nil {
 			r.problem(name, err.Error())
 		}

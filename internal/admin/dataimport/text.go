@@ -38,9 +38,11 @@ func Text(from io.Reader, t *relation.Table, o Options) Rows {
 		switch first := bytes.TrimLeft(head, textfile.BOM+" \t\r\n"); {
 		case len(first) == 0: // JSON Lines without rows
 		case first[0] == '{':
-			r.readLines(in)
+			r.readLines(in, r.newJSONLines(first))
 		case first[0] == '[':
 			r.problem("", "the file is a JSON array: write one object on each line, for example with jq -c '.[]'")
+		case r.Format == JSONLines:
+			r.problem("", "the file does not begin with a JSON object: leave out --format json")
 		default:
 			r.readCSV(in, head, marked)
 		}
@@ -84,12 +86,13 @@ func skipLines(in *bufio.Reader, n int) error {
 	return nil
 }
 
-func (r *reader) readLines(in io.Reader) {
+func (r *reader) readLines(in io.Reader, format *jsonLines) {
 	lines, targets := bufio.NewScanner(in), make(map[string]target)
 	lines.Buffer(nil, tabular.MaxRecordBytes)
 	n := 1 + r.SkipLines
 	for ; !r.ended && lines.Scan(); n++ {
-		if line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte(textfile.BOM))); len(line) > 0 {
+		line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte(textfile.BOM)))
+		if line = format.read(n, line); len(line) > 0 {
 			r.readObject(n, line, targets)
 		}
 	}

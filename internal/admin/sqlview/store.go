@@ -67,7 +67,7 @@ func (w *storer) appendJSON(dst []byte, shape int, value []byte) []byte {
 		return appendNullStruct(dst, s, w.appendJSON(nil, s.Fields[0].Shape, value))
 	case s.Meaning == relation.MeansRawJSON && first != '"':
 		return append(dst, jsonOf(relation.Blob, relation.BlobOf(value))...)
-	case s.Meaning == relation.MeansDuration && first == '"':
+	case s.Meaning == relation.MeansDuration && (first == '"' || first == '-' || '0' <= first && first <= '9'):
 		return w.appendParsed(dst, relation.Duration, value)
 	case s.Type == relation.Time && first == '"' && startsWithTime(value[1:]):
 		return w.appendParsed(dst, relation.Time, value)

@@ -91,7 +91,7 @@ func (r *CSVReader) field() (quoted bool, err error) {
 	if r.escapes {
 		return r.escapedField()
 	}
-	if !r.skip(`"`) && !r.skip(` "`) { // people write a space after the separator
+	if !r.openingQuote() {
 		if err = r.copyUntil(r.separator, '\n', '\r', '\r'); err == io.EOF {
 			err = nil
 		}
@@ -114,6 +114,20 @@ func (r *CSVReader) field() (quoted bool, err error) {
 	for r.skip(" ") {
 	}
 	return true, nil
+}
+
+// openingQuote skips a quote and the spaces before it, which people write after a separator or to align columns.
+func (r *CSVReader) openingQuote() bool {
+	for n := 1; ; n++ {
+		next, err := r.in.Peek(n)
+		switch {
+		case err != nil, next[n-1] != ' ' && next[n-1] != '"':
+			return false
+		case next[n-1] == '"':
+			r.in.Discard(n)
+			return true
+		}
+	}
 }
 
 // copyUntil adds to the record what comes before one of four bytes.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/big"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,26 +24,77 @@ func appendInterval(dst []byte, d time.Duration) []byte {
 }
 
 var (
-	errInterval = errors.New("is not a duration such as 01:30:00, 2 days 03:00:00, PT1H30M or 1h30m, nor a whole number of nanoseconds")
-	errMonths   = errors.New("has months or years, whose length varies: convert them to days")
+	errInterval = errors.New("is not a duration such as 01:30:00, 2 days 03:00:00, PT1H30M or 1h30m, " +
+		"nor a whole number of nanoseconds")
+	errNoUnit = errors.New("has decimals, so it is hardly a number of nanoseconds: " + ChooseUnit)
+	errMonths = errors.New("has months or years, whose length varies: convert them to days")
 )
 
-// duration reads a number of nanoseconds, a duration as Go writes it, or an interval in any of PostgreSQL's output styles. A day has 24 hours.
+// ChooseUnit is the remedy for a duration that is a plain number.
+const ChooseUnit = "give its unit with --duration-unit, such as s, ms or ns"
+
+// duration reads a plain number, a duration as Go writes it, or an interval in any of PostgreSQL's output styles.
+// A day has 24 hours.
 func (p *Parser) duration(text string) (relation.Value, error) {
-	if v, err := p.integer(text); err == nil && v.Class == relation.IntegerClass {
-		return v, nil
+	if v, is, err := p.plainDuration(text); is {
+		return v, err
 	}
 	if d, err := time.ParseDuration(text); err == nil {
 		return relation.IntegerOf(int64(d)), nil
 	}
-	const maxBytes = 200
-	if len(text) > maxBytes {
+	if len(text) > maxIntervalBytes {
 		return relation.Value{}, errInterval
 	}
 	sum, err := sumInterval(intervalWords(strings.ToLower(text)))
-	switch {
-	case err != nil:
+	if err != nil {
 		return relation.Value{}, err
+	}
+	return nanoseconds(sum)
+}
+
+const maxIntervalBytes = 200
+
+// decimalNumber matches a result of plainNumber. Its exponent is short enough to compute with.
+var decimalNumber = regexp.MustCompile(`^-?(\d+\.?\d*|\.\d+)([eE][-+]?\d\d?)?$`)
+
+// plainDuration reads a duration without a unit, and reports whether the text is one.
+func (p *Parser) plainDuration(text string) (v relation.Value, is bool, err error) {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && p.Unit <= time.Nanosecond {
+		return p.wholeNanoseconds(n), true, nil
+	}
+	decimal := p.Decimal
+	if decimal == 0 && p.Points && !strings.Contains(text, ",") {
+		decimal = '.'
+	}
+	plain, err := plainNumber(text, decimal)
+	if err != nil || len(plain) > maxIntervalBytes || !decimalNumber.MatchString(plain) {
+		return v, ambiguous.MatchString(text), err
+	}
+	n, _ := new(big.Rat).SetString(plain) // the pattern has matched it
+	if p.Unit != 0 {
+		v, err = nanoseconds(n.Mul(n, big.NewRat(int64(p.Unit), 1)))
+		return v, true, err
+	}
+	// Programs that keep all numbers as reals write whole nanoseconds with decimals too, but those are large.
+	small := new(big.Rat).Abs(n).Cmp(big.NewRat(int64(time.Second), 1)) < 0
+	if !n.IsInt() || small && n.Sign() != 0 && strings.Contains(plain, ".") {
+		return v, true, errNoUnit
+	}
+	if v, err = p.integer(text); err != nil || v.Class != relation.IntegerClass {
+		return relation.Value{}, true, errInterval
+	}
+	return p.wholeNanoseconds(v.Int), true, nil
+}
+
+func (p *Parser) wholeNanoseconds(n int64) relation.Value {
+	if n != 0 && p.Unit == 0 && p.OnNoUnit != nil {
+		p.OnNoUnit(time.Duration(n))
+	}
+	return relation.IntegerOf(n)
+}
+
+func nanoseconds(sum *big.Rat) (relation.Value, error) {
+	switch {
 	case !sum.IsInt():
 		return relation.Value{}, errors.New("has fractions of a nanosecond")
 	case !sum.Num().IsInt64():

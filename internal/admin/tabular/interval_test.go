@@ -29,11 +29,37 @@ func TestIntervalsInAllStyles(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"1 year 2 mons": "months", "@ 1 mon": "months", "1-2": "months", "P1M": "months", "+0-1 +1 +0:00:00": "months",
-		"2562048:00:00": "292 years", "00:00:00.0000000001": "fractions", "1:30": "not a duration", "1.5": "not a duration", "P": "not a duration",
+		"2562048:00:00": "292 years", "00:00:00.0000000001": "fractions", "1:30": "not a duration",
+		"1.5": "--duration-unit", "P": "not a duration",
 		"infinity": "not a duration", "00:60:00": "not a duration", "ago": "not a duration", "18446744073709551615": "not a duration",
 	} {
 		if v, err := new(Parser).Text(relation.Duration, []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s is %v, %v; want %q", text, time.Duration(v.Int), err, want)
+		}
+	}
+}
+
+func TestDurationsThatArePlainNumbers(t *testing.T) {
+	seconds := Parser{Unit: time.Second, Points: true}
+	for _, c := range []struct {
+		parser     Parser
+		text, want string
+	}{
+		{seconds, "5400.000000", "1h30m0s"}, {seconds, "5400", "1h30m0s"}, {seconds, "-1.500", "-1.5s"},
+		{seconds, "1e-05", "10µs"}, {seconds, "2m", "2m0s"}, {seconds, "1,500", "--decimal"},
+		{seconds, "1e-10", "fractions"}, {seconds, "1e10", "292 years"},
+		{Parser{Unit: time.Millisecond, Decimal: ','}, "1.500,5", "1.5005s"},
+		{Parser{Unit: time.Nanosecond}, "5400.0", "5.4µs"},
+		{Parser{}, "5400.000000", "--duration-unit"}, {Parser{}, "0.000000", "0s"}, {Parser{}, "5400000000000.0", "1h30m0s"},
+	} {
+		v, err := c.parser.Text(relation.Duration, []byte(c.text))
+		if err == nil && time.Duration(v.Int).String() != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s in units of %v is %v, %v; want %s", c.text, c.parser.Unit, time.Duration(v.Int), err, c.want)
+		}
+	}
+	for _, stored := range []relation.Value{relation.IntegerOf(90), relation.RealOf(90)} {
+		if v, err := seconds.Value(relation.Duration, stored); err != nil || v.Int != int64(90*time.Second) {
+			t.Errorf("%v from SQLite is %v, %v", stored, v, err)
 		}
 	}
 }

@@ -23,6 +23,10 @@ type Parser struct {
 	Decimal byte
 	// Points says that a point in a real is a decimal point unless Decimal says otherwise, as in every file that a program has written.
 	Points bool
+	// Unit is that of durations that are plain numbers. If it is 0, they are nanoseconds.
+	Unit time.Duration
+	// OnNoUnit, if it is not nil, gets each duration other than 0 that was read as nanoseconds because Unit is 0.
+	OnNoUnit func(time.Duration)
 }
 
 // Text returns the value of a field that is not NULL. It may refer to text.
@@ -106,7 +110,7 @@ func (p *Parser) JSON(t relation.Type, value []byte) (relation.Value, error) {
 	case first == '{', first == '[':
 		return relation.Value{}, fmt.Errorf("%.40s does not fit a column of type %s", value, t)
 	}
-	return (&Parser{Decimal: '.'}).Text(t, value)
+	return (&Parser{Decimal: '.', Unit: p.Unit, OnNoUnit: p.OnNoUnit}).Text(t, value)
 }
 
 // quotedBlob is how a blob begins in JSON.
@@ -128,6 +132,10 @@ func (p *Parser) Value(t relation.Type, v relation.Value) (relation.Value, error
 		return p.Text(t, v.Bytes)
 	case (t == relation.Text || t == relation.RawJSON) && (v.Class == relation.IntegerClass || v.Class == relation.RealClass):
 		return p.Text(t, AppendText(nil, t, v))
+	case t == relation.Duration && v.Class == relation.IntegerClass:
+		return p.JSON(t, strconv.AppendInt(nil, v.Int, 10))
+	case t == relation.Duration && v.Class == relation.RealClass:
+		return p.JSON(t, AppendText(nil, relation.Real, v))
 	}
 	return v, nil
 }
