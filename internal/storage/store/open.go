@@ -183,6 +183,7 @@ func look(dir string) (found map[string]bool, err error) {
 		switch e.Name() {
 		case lockName, databaseName, newDatabase, walName, snapshotsName, CallsName:
 		case "lost+found": // every fresh ext4 has one
+		case ".DS_Store": // the Finder of macOS leaves one in a folder that it has shown
 		default:
 			foreign = e.Name()
 		}

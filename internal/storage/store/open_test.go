@@ -175,6 +175,11 @@ func TestForeignFolderIsRefused(t *testing.T) {
 		must(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o700))
 		openTest(t, dir)
 	})
+	t.Run("a folder that the Finder has shown is not foreign", func(t *testing.T) {
+		dir := t.TempDir()
+		must(t, os.WriteFile(filepath.Join(dir, ".DS_Store"), []byte("Bud1"), 0o600))
+		openTest(t, dir)
+	})
 }
 
 func TestUnwritableFolder(t *testing.T) {
