@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -62,7 +63,8 @@ func (o demoOptions) validate() error {
 	if o.data == "" {
 		return nil
 	}
-	if entries, err := os.ReadDir(o.data); err == nil && len(entries) > 0 {
+	matters := func(e os.DirEntry) bool { return e.Name() != ".DS_Store" && e.Name() != "lost+found" }
+	if entries, err := os.ReadDir(o.data); err == nil && slices.ContainsFunc(entries, matters) {
 		return fmt.Errorf("--data %s is not empty: give a new folder, since all counters must start at 0", o.data)
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("--data: %w", err)
@@ -111,18 +113,27 @@ func demo(o demoOptions, out io.Writer) (err error) {
 }
 
 // interrupts returns a context that ends with the first signal, and one that ends with the second. A third signal ends the
-// process.
+// process. Closing the terminal ends both contexts, because nobody is left to read the result.
 func interrupts() (first, second context.Context, release func()) {
 	first, interrupt := context.WithCancel(context.Background())
 	second, atOnce := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	// A reader of the output, such as tee, ends with the terminal. The next line of output must not kill the process.
+	signal.Ignore(syscall.SIGPIPE)
+	hangups := make(chan os.Signal, 1)
+	if !signal.Ignored(syscall.SIGHUP) { // the demo goes on under nohup
+		signal.Notify(hangups, syscall.SIGHUP) // never stopped: both the shell and the kernel send one
+	}
 	released := make(chan struct{})
 	go func() {
 		for _, end := range []func(){interrupt, atOnce} {
 			select {
 			case <-signals:
 				end()
+			case <-hangups:
+				interrupt()
+				atOnce()
 			case <-released:
 				return
 			}
@@ -157,7 +168,7 @@ func (d *demonstration) leave(dir string, err error) error {
 
 var (
 	errEarly  = errors.New("interrupted before the load started")
-	errAtOnce = errors.New("interrupted twice: the counters were not checked")
+	errAtOnce = errors.New("interrupted twice, or the terminal was closed: the counters were not checked")
 )
 
 // endedEarly replaces the error of an interrupted call by errEarly.

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bufio"
 	"errors"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -61,6 +63,37 @@ func TestASecondInterruptLeavesNothingBehind(t *testing.T) {
 	}
 }
 
+func TestAClosedTerminalLeavesNothingBehind(t *testing.T) {
+	binary := harness.Binary(t)
+	// While this process catches the signal, its children do not ignore it, even if the tests run under nohup.
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, syscall.SIGHUP)
+	defer signal.Stop(caught)
+	temporary := t.TempDir()
+	cmd := exec.Command(binary, "demo", "--nodes", "3", "--zones", "1", "--groups", "6", "--for", "1h")
+	cmd.Env = append(os.Environ(), "TMPDIR="+temporary)
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for lines := bufio.NewScanner(out); !strings.Contains(lines.Text(), "clients add to the counters"); {
+		if !lines.Scan() {
+			t.Fatalf("the demo has ended before its load began: %v", cmd.Wait())
+		}
+	}
+	out.Close()
+	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	cmd.Wait() // it fails, since the counters were not checked
+	if left, _ := filepath.Glob(filepath.Join(temporary, "*")); len(left) > 0 || !cmd.ProcessState.Exited() {
+		t.Errorf("%v, left behind: %q", cmd.ProcessState, left)
+	}
+}
+
 func TestADemonstrationThatFailsSaysWhereItsDataIs(t *testing.T) {
 	d := &demonstration{}
 	dir := t.TempDir()
@@ -82,6 +115,17 @@ func TestTheDemonstrationRefusesAFolderWithSomethingInIt(t *testing.T) {
 	o := demoOptions{nodes: 3, zones: 1, groups: 1, length: 1 << 40, data: dir}
 	if err := o.validate(); err == nil || !strings.Contains(err.Error(), dir) {
 		t.Errorf("%v does not name %s", err, dir)
+	}
+}
+
+func TestTheDemonstrationAcceptsAFolderThatTheFinderHasShown(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".DS_Store"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o := demoOptions{nodes: 3, zones: 1, groups: 1, length: 1 << 40, data: dir}
+	if err := o.validate(); err != nil {
+		t.Error(err)
 	}
 }
 
