@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -100,7 +99,7 @@ func (c *children) spawn(name, dir string) (*process, error) {
 		p.zone = fmt.Sprintf("zone-%d", len(c.all)%c.zones+1)
 	}
 	p.cmd.Stderr = os.Stderr
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that signals of the terminal reach only the parent
+	p.cmd.SysProcAttr = ownProcessGroup() // so that signals of the terminal reach only the parent
 	in, err := p.cmd.StdinPipe()
 	if err != nil {
 		return nil, err

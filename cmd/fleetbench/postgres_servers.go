@@ -18,8 +18,8 @@ import (
 // postgres is a primary with two synchronous standbys, in a temporary folder.
 type postgres struct {
 	programs, dir  string
-	port, password string              // of the primary
-	user           *syscall.Credential // nil: that of this process
+	port, password string               // of the primary
+	user           *syscall.SysProcAttr // nil: that of this process
 	servers        []*exec.Cmd
 }
 
@@ -48,7 +48,7 @@ func newPostgres(programs, parent string) (pg *postgres, err error) {
 		return nil, fmt.Errorf("make a folder for the data: %w; see --dir", err)
 	}
 	if err = os.WriteFile(filepath.Join(pg.dir, "password"), []byte(pg.password), 0o644); err == nil && os.Geteuid() == 0 {
-		pg.user, err = &syscall.Credential{Uid: nobody, Gid: nobody}, os.Chown(pg.dir, nobody, nobody)
+		pg.user, err = asUser(nobody), os.Chown(pg.dir, nobody, nobody)
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(pg.dir))
@@ -122,7 +122,7 @@ func (pg *postgres) run(ctx context.Context, program string, args ...string) (st
 
 func (pg *postgres) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	c := exec.CommandContext(ctx, filepath.Join(pg.programs, program), args...)
-	c.Dir, c.SysProcAttr = pg.dir, &syscall.SysProcAttr{Credential: pg.user}
+	c.Dir, c.SysProcAttr = pg.dir, pg.user
 	c.Env = []string{"PGHOST=127.0.0.1", "PGPORT=" + pg.port, "PGUSER=postgres", "PGPASSWORD=" + pg.password}
 	return c
 }

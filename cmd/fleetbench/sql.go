@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -151,9 +150,7 @@ func (b *sqlBench) control(ctx context.Context, args ...string) error {
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("fleetctl %s: %w: %s", args[0], err, out)
 	}
-	if usage, is := c.ProcessState.SysUsage().(*syscall.Rusage); is {
-		b.PeakMB = max(b.PeakMB, int64(usage.Maxrss)>>10)
-	}
+	b.PeakMB = max(b.PeakMB, peakMB(c.ProcessState))
 	return nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"syscall"
 	"time"
 )
 
@@ -32,14 +31,6 @@ func usageNow(collect bool) Usage {
 	return u
 }
 
-func cpuTime() time.Duration {
-	var r syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &r) != nil {
-		return 0
-	}
-	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
-}
-
 func residentBytes() (all, files int64) {
 	b, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
@@ -62,11 +53,7 @@ func diskUse(dir string) (bytes int64) {
 		if err != nil {
 			return nil
 		}
-		if s, ok := info.Sys().(*syscall.Stat_t); ok {
-			bytes += int64(s.Blocks) * 512
-		} else {
-			bytes += info.Size()
-		}
+		bytes += allocatedBytes(info)
 		return nil
 	})
 	return bytes

@@ -68,21 +68,31 @@ func TestProcess(t *testing.T) {
 		case "elsewhere":
 			go recurse(0)
 		case "quit":
-			_ = syscall.Kill(os.Getpid(), syscall.SIGQUIT)
+			signalSelf(t, syscall.SIGQUIT)
 		case "memory":
 			table.Check()
 			b := make([]byte, 160<<20) // never touched
 			table.Check()
-			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+			signalSelf(t, syscall.SIGKILL)
 			t.Log(len(b), &b[0])
 		case "closed":
 			_ = f.Close()
 			fallthrough
 		case "kill":
-			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+			signalSelf(t, syscall.SIGKILL)
 		}
 		time.Sleep(time.Hour)
 	})
+}
+
+func signalSelf(t *testing.T, s os.Signal) {
+	self, err := os.FindProcess(os.Getpid())
+	if err == nil {
+		err = self.Signal(s)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func die(t *testing.T, dir, how string) {

@@ -2,11 +2,11 @@ package calls_test
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
 )
 
 // BenchmarkCommand measures what a command costs beside replication: the way from the caller to the log and back, on one node in
@@ -21,9 +21,9 @@ func BenchmarkCommand(b *testing.B) {
 	measure := func(name string, run func(b *testing.B)) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
-			before := cpuTime(b)
+			before := cpu.Used()
 			run(b)
-			b.ReportMetric(float64(cpuTime(b)-before)/float64(b.N), "cpu-ns/op")
+			b.ReportMetric(float64(cpu.Used()-before)/float64(b.N), "cpu-ns/op")
 		})
 	}
 	for _, callers := range []int{1, 1000} {
@@ -45,13 +45,4 @@ func BenchmarkCommand(b *testing.B) {
 			}
 		}
 	})
-}
-
-// cpuTime returns the CPU time of this process in nanoseconds.
-func cpuTime(b *testing.B) int64 {
-	var used syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
-		b.Fatal(err)
-	}
-	return used.Utime.Nano() + used.Stime.Nano()
 }
