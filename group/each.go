@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/fanout"
+	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
@@ -76,6 +77,7 @@ func (o *Operation[S, A, R]) Each(ctx context.Context, c Caller, f Filter, arg A
 			yield(Answer[R]{}, fail(err))
 			return
 		}
+		stray.Read(ctx, "") // the queries run on other goroutines
 		source := fanout.Source[R]{
 			List: func(ctx context.Context, after string, limit int) ([]string, error) {
 				page := f

@@ -54,7 +54,11 @@ func (p *Position) UnmarshalText(text []byte) (err error) {
 
 // Read is [StreamItems.Read] as a query to a group.
 func (s *StreamOf[T]) Read(ctx context.Context, c Caller, group string, after Position, limit int, opts ...CallOption) (Items[T], error) {
-	return s.read(ctx, c, group, readItems{after, limit}, opts...)
+	items, err := s.read(ctx, c, group, readItems{after, limit}, opts...)
+	if errors.Is(err, ErrNotFound) && after != (Position{}) {
+		err = fmt.Errorf("%w: %w", err, ErrStreamBroken)
+	}
+	return items, err
 }
 
 // Follow yields the items after a position, each once and in order, and then waits for new ones. It goes on through changes of the leader. It reads a
@@ -117,7 +121,7 @@ func follow[T any](ends iter.Seq2[Position, error], from Position, read func(aft
 					break
 				}
 			}
-			if matchesAny(err, ErrNoGroup, ErrNotFound) && after != (Position{}) {
+			if matchesAny(err, ErrNoGroup, ErrNotFound) && !errors.Is(err, ErrStreamBroken) && after != (Position{}) {
 				err = fmt.Errorf("%w: %w", err, ErrStreamBroken)
 			}
 			if err != nil {

@@ -17,7 +17,7 @@ import (
 // FollowJSON implements httpapi.Tables.
 func (n *Node) FollowJSON(ctx context.Context, o httpapi.Operation, after group.Position) (iter.Seq2[group.Item[json.RawMessage], error], error) {
 	t, err := n.typeToFollow(ctx, o, after)
-	if errors.Is(err, group.ErrNoGroup) && after != (group.Position{}) {
+	if (errors.Is(err, group.ErrNoGroup) || errors.Is(err, group.ErrNotFound)) && after != (group.Position{}) {
 		err = fmt.Errorf("%v: %w", err, group.ErrStreamBroken)
 	}
 	if err != nil {

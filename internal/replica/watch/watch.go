@@ -71,6 +71,7 @@ type Result struct {
 type Config struct {
 	Name   string // of the group
 	Exec   scheduler.Exec
+	Now    func() time.Time            // the fleet's clock
 	Memory *quota.Bound                // of the node, see MaxBytes
 	Go     func(func(context.Context)) // starts a goroutine, whose context ends when the node closes
 	// Query runs a query. It returns the zero Result if the state is still that of index, or is between two commands of an entry. It is never
@@ -121,7 +122,7 @@ type watchedAnswer struct {
 	closed error // why the group is closed, if it is
 	body   []byte
 	sum    [16]byte
-	began  int64 // the monotonic time of its computation
+	began  int64 // the fleet's time of its computation
 }
 
 type poll struct {
@@ -175,8 +176,7 @@ func (t *Table) Poll(query []byte, known Known, left func() error, done func(Ans
 		t.all, t.due = append(t.all, w), append(t.due, w)
 	}
 	w.used = true
-	now := t.config.Exec.Monotonic()
-	if known.Sum == [16]byte{} && w.newest.index != 0 && !w.stale && now-w.newest.began > int64(freshTime) {
+	if known.Sum == [16]byte{} && w.newest.index != 0 && !w.stale && t.isOld(&w.newest) {
 		if w.stale = true; !t.applied { // otherwise it is a part of the next round, which must not be put off
 			t.due = append(t.due, w)
 		}
@@ -184,13 +184,17 @@ func (t *Table) Poll(query []byte, known Known, left func() error, done func(Ans
 	if !t.applied && w.end(p) {
 		return
 	}
-	p.until = now + int64(PollTime)
+	p.until = t.config.Exec.Monotonic() + int64(PollTime)
 	w.polls = append(w.polls, p)
 	t.computeSoon()
 	if !t.sweeps {
 		t.sweeps = true
 		t.config.Exec.AfterFunc(sweepInterval, t.sweep)
 	}
+}
+
+func (t *Table) isOld(a *watchedAnswer) bool {
+	return time.Duration(t.config.Now().UnixNano()-a.began).Abs() > freshTime
 }
 
 // InUse reports whether any query is watched.
@@ -319,7 +323,7 @@ func (t *Table) answer(
 	if stale {
 		known = 0
 	}
-	began := t.config.Exec.Monotonic()
+	began := t.config.Now().UnixNano()
 	r, err := t.config.Query(ctx, query, known)
 	now := watchedAnswer{index: r.Index, closed: r.Closed, body: r.Body, began: began}
 	switch {

@@ -23,6 +23,7 @@ func (c clock) Monotonic() int64 { return 1 + int64(time.Since(c.began)) }
 // unchanging returns the table of a group whose state has index 1.
 func unchanging(t *testing.T, body []byte) *Table {
 	return New(Config{
+		Now:  time.Now,
 		Name: "g", Memory: quota.New(1000),
 		Exec:  clock{scheduler.System, time.Now()},
 		Go:    func(f func(context.Context)) { go f(t.Context()) },

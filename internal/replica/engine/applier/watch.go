@@ -21,7 +21,10 @@ import (
 func (qs *Queries) Poll(query []byte, known watch.Known, left func() error, done func(watch.Answer, error)) {
 	t := qs.watched.Load()
 	if t == nil { // few groups are watched
-		t = watch.New(watch.Config{Name: qs.a.spec.Name, Exec: qs.a.node.Exec, Memory: qs.a.node.Watched, Go: qs.a.node.Go, Query: qs.queryWatched})
+		t = watch.New(watch.Config{
+			Name: qs.a.spec.Name, Exec: qs.a.node.Exec, Now: qs.a.node.Now, Memory: qs.a.node.Watched, Go: qs.a.node.Go,
+			Query: qs.queryWatched,
+		})
 		qs.watched.Store(t)
 	}
 	t.Poll(query, known, left, done)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -251,6 +252,28 @@ func TestAnArchivedObjectIsNotReportedAsMissing(t *testing.T) {
 			t.Errorf("the error is %v", err)
 		}
 	})
+}
+
+func TestTheStreamOfAnEndedObjectIsBroken(t *testing.T) {
+	t.Parallel()
+	s, cfg := newSavings(), testConfig(t, "n1")
+	events := group.Stream[int](s.Definition, "events")
+	cfg.Types = append(cfg.Types, s)
+	ctx, node, after := t.Context(), activate(t, "z", cfg), group.Position{Incarnation: 1, Number: 1}
+	gives(t, 1)(s.open.Call(ctx, node, "ann", 1))
+	gives(t, 1)(s.end.Call(ctx, node, "ann"))
+	_, err := events.Read(ctx, node, "ann", after, 1)
+	failsWith(t, group.ErrStreamBroken)(0, err)
+	for _, err := range events.Follow(ctx, node, "ann", after) {
+		failsWith(t, group.ErrStreamBroken)(0, err)
+	}
+	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	answer, err := web.Get("http://" + node.AdminAddr() + "/v1/types/saving/groups/ann/follow/events?after=1-1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	gives(t, http.StatusGone)(answer.StatusCode, nil)
 }
 
 func TestHazard460_ARewindUndoesACreation(t *testing.T) {

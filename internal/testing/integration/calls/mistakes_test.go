@@ -53,6 +53,10 @@ func TestAQuerySeesTheCurrentTime(t *testing.T) {
 		})
 		t.Run(kind, func(t *testing.T) {
 			fleettest.Synctest(t, func(t *testing.T) { check(t, fleettest.Start(t, 3, d).Node(0), time.Sleep) })
+			fleettest.Synctest(t, func(t *testing.T) {
+				f := fleettest.Start(t, 3, d)
+				check(t, f.Node(0), f.Advance)
+			})
 		})
 	}
 }
@@ -141,6 +145,13 @@ func TestRequireTxReportsEachCallThatBypassesTheTransaction(t *testing.T) {
 			"command": func(c group.Caller) error { _, err := s.credit.Call(ctx, c, "ann", 0); return err },
 			"query":   func(c group.Caller) error { _, err := s.balance.Call(ctx, c, "ann"); return err },
 			"lookup":  func(c group.Caller) error { _, _, err := byCents.Get(ctx, c, 0); return err },
+			"each": func(through group.Caller) (err error) {
+				if through == c { // a tx cannot list objects
+					for _, err = range s.balance.Each(ctx, c, group.Filter{}) {
+					}
+				}
+				return err
+			},
 			"function": func(c group.Caller) error {
 				_, err := group.Atomically(ctx, c, func(group.Caller) (int, error) { return 0, nil })
 				return err
