@@ -141,7 +141,8 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 			"or core (a random schedule of package consensus; needs --seed)")
 	f.StringVar(&s.target, "target", "all",
 		fmt.Sprintf("with --level model: where the applications run: all, or one of %v", models(nil, 0, "")))
-	f.Var(&s.features, "features", "with --level model: give each case just these features, separated by commas: "+(model.All|model.AllTables).String())
+	f.Var(&s.features, "features",
+		"with --level model: give each case just these features, separated by commas: "+model.Named.String())
 	f.StringVar(&s.theme, "theme", "",
 		"with --level model: give each case only this theme; for the targets deploys, history, indexes, "+
 			"functions and progress")

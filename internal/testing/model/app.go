@@ -25,7 +25,8 @@ type App struct {
 	Slots bool
 
 	scripts map[int]*Script
-	thens   map[int]*Script // by the script that is asked for
+	thens   map[int]*Script // by the script that is asked for, or that of an effect
+	owners  map[int]Name    // the group of each script
 	builds  [2][2]group.Type
 	ops     [2]operations
 	shared  map[string]int
@@ -39,7 +40,7 @@ type App struct {
 	start    time.Time
 	outage   atomic.Bool
 	mixed    atomic.Bool // a node may have the old build, or may not know yet that none has
-	acted    func(id string, arg Arg)
+	acted    func(name, id string, arg Arg)
 	consumed func(source, []Item)
 	stamped  func(stamp string)
 	counter  atomic.Int64 // for answers that differ each time
@@ -153,11 +154,15 @@ type operations struct {
 	act           *group.Action[oldState, Arg]
 	keyIn         func(group, key string) group.StoredKey
 	tables        *tableSet
+	creators      map[Creator]*group.Operation[oldState, Arg, Answer]
 }
 
 func (o *operations) of(s *Script) *group.Operation[oldState, Arg, Answer] {
 	if s.Needs == newOperation {
 		return o.novel
+	}
+	if s.Creator != "" {
+		return o.creators[s.Creator]
 	}
 	return o.run
 }
@@ -172,12 +177,17 @@ func newApp(c *Case) *App {
 			}
 		}
 	}
+	a.owners = make(map[int]Name)
+	c.walkScripts(func(n Name, s *Script, _ Verb) { a.owners[s.ID] = n })
 	ofOld, ofNew := func(s *oldState) state { return state{&s.Log, &s.Rest} }, func(s *newState) state { return state{&s.Entries, &s.Rest} }
 	whole, cut := func(arg Arg) Arg { return arg }, func(arg oldArg) Arg { return Arg{Script: arg.Script} }
 	for kind, t := range c.Types {
 		a.hasTables = a.hasTables || t.Table
 		newest := define(a, kind, t, true, ofOld, whole)
-		a.ops[kind] = operations{newest.run, newest.novel, newest.replied, newest.look, newest.scrawls, newest.act, newest.KeyIn, newest.tables}
+		a.ops[kind] = operations{
+			newest.run, newest.novel, newest.replied, newest.look, newest.scrawls, newest.act, newest.KeyIn, newest.tables,
+			newest.creators,
+		}
 		a.builds[0][kind], a.builds[1][kind] = newest.typ(t), newest.typ(t)
 		if !t.Machine {
 			a.builds[0][kind] = define(a, kind, t, false, ofOld, cut).typ(t)
@@ -198,6 +208,7 @@ type definition[S, A any] struct {
 	look, scrawls *group.Operation0[S, Answer]
 	act           *group.Action[S, A]
 	tables        *tableSet
+	creators      map[Creator]*group.Operation[S, A, Answer]
 }
 
 func (d definition[S, A]) typ(t Type) group.Type {
@@ -234,9 +245,13 @@ func define[S, A any](a *App, kind int, t Type, upgraded bool, open func(*S) sta
 	if d.run = group.CommandWithMeta(d.Definition, "run", run); upgraded {
 		d.novel = group.CommandWithMeta(d.Definition, "novel", run)
 	}
+	if t.Explicit {
+		d.declareCreators(run)
+	}
 	d.replied = group.CommandWithMeta(d.Definition, "replied", func(m group.Meta, s *S, r group.Reply[A, Answer]) (Answer, error) {
 		arg := read(r.Arg)
 		note := noteOf(r.Result.View, r.Error != "") + a.damage(arg) + misread(r, a.scripts[arg.Script])
+		note += existenceNote(r.Is(group.ErrNotFound), r.Is(group.ErrExists))
 		return a.carryOut(m, kind, d.tables, open(s), a.thens[arg.Script], note)
 	})
 	query := func(name string, fn func(group.Meta, *S) (Answer, error)) *group.Operation0[S, Answer] {
@@ -252,12 +267,12 @@ func define[S, A any](a *App, kind int, t Type, upgraded bool, open func(*S) sta
 		*open(s).log += " scrawled"
 		return answer, nil
 	})
-	d.act = group.Effect(d.Definition, "act", func(_ context.Context, _ group.Caller, id string, arg A) error {
+	d.act = group.Effect(d.Definition, "act", func(ctx context.Context, _ group.Caller, id string, arg A) error {
 		if a.outage.Load() {
 			return errors.New("the outside world does not answer")
 		}
-		a.acted(id, read(arg))
-		return nil
+		a.acted(group.NameOf(ctx), id, read(arg))
+		return a.result(kind, read(arg).Script)
 	})
 	return d
 }

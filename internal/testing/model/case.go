@@ -27,6 +27,7 @@ type Type struct {
 	Hooks       bool // that do nothing
 	Renames     bool // the new build has renamed a field of the state
 	Alone       bool // a group has one member
+	Explicit    bool // only some commands create an object
 	Schema
 }
 
@@ -52,6 +53,8 @@ type Script struct {
 	Result Result
 	Stamps bool  // it stores a text that differs each time, and all later answers have it
 	Edit   *Edit // in place of all the above
+
+	Creator Creator // only in a type with explicit creation
 }
 
 // An Act is one thing that a command does.
@@ -61,7 +64,7 @@ type Act struct {
 	After  time.Duration // from the call that began it all to a timer's time
 	To     Name          // of a message
 	Script *Script       // of a timer or message. An effect has only its ID and Needs
-	Then   *Script       // handles the reply to ask
+	Then   *Script       // handles the reply to ask, or the result of an effect
 }
 
 // Verb is the kind of an Act.
@@ -79,6 +82,11 @@ const (
 	unblock      Verb = "unblock"
 	share        Verb = "share" // puts a map of the program into the state
 	bump         Verb = "bump"  // changes that map, before all other acts
+
+	// No act has these verbs. They tell walkScripts what else runs a script.
+	called Verb = "call"
+	reply  Verb = "reply"
+	finish Verb = "finish"
 )
 
 // Failure is how a command fails.
@@ -212,6 +220,37 @@ func (c *Case) scripts() map[int]*Script {
 	return all
 }
 
+// walkScripts visits each script once, with its group and what runs it. visit may add acts to the script.
+func (c *Case) walkScripts(visit func(n Name, s *Script, by Verb)) {
+	seen := make(map[*Script]bool)
+	var walk func(Name, *Script, Verb)
+	walk = func(n Name, s *Script, by Verb) {
+		if s == nil || seen[s] {
+			return
+		}
+		seen[s] = true
+		visit(n, s, by)
+		for _, a := range s.Acts {
+			if a.Verb == send || a.Verb == ask {
+				walk(a.To, a.Script, a.Verb)
+				walk(n, a.Then, reply)
+			} else {
+				walk(n, a.Script, a.Verb)
+				walk(n, a.Then, finish)
+			}
+		}
+	}
+	for _, s := range c.Steps {
+		for _, outer := range s.Calls {
+			for _, call := range outer.withIntruders() {
+				for _, p := range call.Parts {
+					walk(p.Name, p.Script, called)
+				}
+			}
+		}
+	}
+}
+
 // plain returns the case without all that may not change anything.
 func (c *Case) plain() *Case {
 	p := &Case{Types: c.Types, Compared: c.Compared}
@@ -246,11 +285,12 @@ func when(condition bool, format string, args ...any) string {
 func (t Type) String() string {
 	return words(", ", when(t.Machine, "state machine"), when(!t.Machine, "object"), when(t.Added, "added"), when(!t.Added, "on demand"),
 		when(t.RemoveAfter > 0, "RemoveAfter %v", t.RemoveAfter), when(t.MaxGroups > 0, "MaxGroups %d", t.MaxGroups), when(t.MaxKeys > 0, "%d keys", t.MaxKeys),
-		when(t.Hooks, "hooks"), when(t.Renames, "the new build renames a field"), when(t.Alone, "one member"), t.Schema.String())
+		when(t.Hooks, "hooks"), when(t.Renames, "the new build renames a field"), when(t.Alone, "one member"),
+		when(t.Explicit, "explicit creation"), t.Schema.String())
 }
 
 func (s *Script) String() string {
-	all := []string{when(s.Edit != nil, "%v", s.Edit), when(s.Stamps, "stamp")}
+	all := []string{string(s.Creator), when(s.Edit != nil, "%v", s.Edit), when(s.Stamps, "stamp")}
 	for _, w := range s.Writes {
 		all = append(all, w.String())
 	}
@@ -266,7 +306,7 @@ func (a Act) String() string {
 	case schedule:
 		return fmt.Sprintf("schedule k%d after %v %v", a.Key, a.After, a.Script)
 	case do:
-		return fmt.Sprintf("do k%d %v", a.Key, a.Script)
+		return fmt.Sprintf("do k%d %v%s", a.Key, a.Script, when(a.Then != nil, " and finish with %v", a.Then))
 	case cancelTimer, cancelEffect:
 		return fmt.Sprintf("%s k%d", a.Verb, a.Key)
 	case send, ask:

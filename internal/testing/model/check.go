@@ -62,15 +62,19 @@ func (m *model) violate(kind, format string, args ...any) {
 	}
 }
 
-// owed reports whether an effect has yet to succeed. A call that is repeated after its key has expired starts the same script again.
-func (m *model) owed(e effect) bool {
+// owed reports whether an effect has yet to succeed.
+func (m *model) owed(e effect) bool { return !e.canceled && !m.hasRun(e) || m.awaitsCommand(e) }
+
+// hasRun reports whether the function of an effect has done its work. A call that is repeated after its key has expired
+// starts the same script again.
+func (m *model) hasRun(e effect) bool {
 	at, acted := m.acted[e.script]
-	return !e.canceled && (!acted || at+m.slack < e.since)
+	return acted && at+m.slack >= e.since
 }
 
 // events returns all that can happen next in a world.
 func (m *model) events(w *world) []event {
-	all := m.deliveries(w)
+	all := append(m.deliveries(w), m.finishes(w)...)
 	for n := range Name(names) {
 		all = append(append(all, m.firings(w, n)...), m.expiries(w, n)...)
 	}
@@ -82,7 +86,7 @@ func (m *model) events(w *world) []event {
 		served := func(outcome func(*world) Outcome) {
 			all = append(all, event{optional: true, happen: func(w *world) {
 				for n := range Name(names) {
-					if c.creates(n) && !m.types[n.kind()].Added {
+					if m.mayCreate(c, n) && !m.types[n.kind()].Added {
 						defer w.visit(n)
 					}
 				}
@@ -214,7 +218,6 @@ func (m *model) effectRan(now time.Duration, script int) {
 	}); !explained {
 		m.violate("an effect runs that is not pending", "#%d", script)
 	}
-	m.acted[script] = now
 }
 
 // watches notes that a watch begins, or begins anew.
@@ -269,7 +272,7 @@ func (m *model) listed(now time.Duration, listed []string) {
 // rested checks that all has happened that was due, after the target was left alone for longer than the patience.
 func (m *model) rested(now time.Duration) {
 	for _, w := range m.worlds {
-		m.settle(w)
+		m.settle(w, now)
 	}
 	m.explore(now)
 	for _, w := range m.worlds { // a call that is not applied by now never will be

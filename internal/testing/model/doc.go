@@ -10,6 +10,8 @@
 //	tables_*.go  the same for tables, indexes, streams and consumers
 //	edits.go     the same for the edits and imports of operators
 //	functions_*.go  the same for transaction functions
+//	creation.go  the same for explicit creation
+//	finishes.go  the same for effects that end with a command
 //	driver/      the run loop, the search and the shrinker of all models
 //	rig/         their interface to a fleet; simulated.go makes a Target of it
 //

@@ -116,7 +116,7 @@ func (g *generator) newEdit(n Name, stored map[Name][]Row) *Call {
 // edit applies all of an edit or nothing. A key keeps only a success.
 func (m *model) edit(w *world, n Name, s *Script, at time.Duration) (outcome Outcome, answer bool) {
 	o, e := &w.groups[n], s.Edit
-	if !o.exists && !s.creates() {
+	if m.lacksObject(w, n) && !s.creates() {
 		return withoutObject(e), false
 	}
 	if refusal := m.obstacle(w, n, ""); refusal != "" {
@@ -136,6 +136,9 @@ func (m *model) edit(w *world, n Name, s *Script, at time.Duration) (outcome Out
 	m.commit(w, n, false)
 	return succeeded(strconv.Itoa(unchanged)), true
 }
+
+// lacksObject reports whether an edit finds nothing to change.
+func (m *model) lacksObject(w *world, n Name) bool { return !w.groups[n].exists || m.uncreated(w, n) }
 
 // withoutObject returns the outcome of an edit that finds no group, and creates none.
 func withoutObject(e *Edit) Outcome {
@@ -197,7 +200,10 @@ func (m *model) editRows(o *object, t Schema, s *Script) (unchanged int, ok bool
 
 // mayEditEmpty reports whether an edit that creates no group may find one in which no command has succeeded.
 func (m *model) mayEditEmpty(w *world, c *Call) bool {
-	return c.edits() && !c.Parts[0].Script.creates() && !w.groups[c.first()].exists && m.mayBeEmpty(w, c.first())
+	if !c.edits() || m.types[c.first().kind()].Explicit {
+		return false
+	}
+	return !c.Parts[0].Script.creates() && !w.groups[c.first()].exists && m.mayBeEmpty(w, c.first())
 }
 
 // editEmpty serves such an edit.

@@ -49,12 +49,17 @@ const (
 
 	Functions // of group.Atomically
 
+	Creation // by the commands that are declared for it
+	Finishes // effects that end with a command
+
 	All       = LongWaits<<1 - 1
 	AllTables = Tables | Streams | Consumers | LargeTables | Scans | Edits
+	Named     = Finishes<<1 - 1 // all that have a name
 )
 
 var featureNames = strings.Fields(`ending removeafter keys timers effects messages asks transactions watches errors refusals limits aliasing results
-	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables scans edits bursts upgrades functions`)
+	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables
+	scans edits bursts upgrades functions creation finishes`)
 
 // String lists the names, separated by commas.
 func (f Features) String() string {
@@ -71,7 +76,7 @@ func (f *Features) Set(list string) error {
 	for name := range strings.SplitSeq(list, ",") {
 		i := slices.Index(featureNames, name)
 		if i < 0 {
-			return fmt.Errorf("no feature is named %q: give some of %v", name, All|AllTables|Bursts|Upgrades|Functions)
+			return fmt.Errorf("no feature is named %q: give some of %v", name, Named)
 		}
 		*f |= 1 << i
 	}

@@ -41,6 +41,9 @@ func (c *Call) decide(try func(position int) Outcome) Outcome {
 
 // expects reports whether an error follows from the state alone. A function passes on all others, since a fault or a build may be their cause.
 func (p Part) expects(failure Outcome) bool {
+	if failure == notFound || failure == objectExists {
+		return true
+	}
 	return failure == noGroup || p.Script != nil && failure == outcomes[p.Script.Fails] && failure != overloaded
 }
 
@@ -92,6 +95,8 @@ func (m *model) try(d *draft, p Part, at time.Duration) Outcome {
 	n, s := p.Name, p.Script
 	obstacle := m.obstacle(d.world, n, p.needs())
 	switch {
+	case m.existence(d.world, n, s) == notFound:
+		return notFound
 	case obstacle != "" && obstacle != tooManyGroups:
 		return obstacle
 	case m.types[n.kind()].Machine || d.ends[n]:

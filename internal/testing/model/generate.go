@@ -71,6 +71,8 @@ func generate(seed uint64, allowed, focus Features) *Case {
 		g.addEdits(seed)
 	}
 	g.addFunctions(seed, allowed)
+	g.addFinishes(seed, allowed)
+	g.addCreation(seed, allowed)
 	return &g.Case
 }
 

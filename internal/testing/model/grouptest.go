@@ -17,7 +17,7 @@ import (
 
 // Grouptest runs cases on a grouptest.Fleet.
 var Grouptest = Target{
-	Name: "grouptest", Features: All&^(Builds|Restores|Faults|Moves|Alone) | Functions,
+	Name: "grouptest", Features: All&^(Builds|Restores|Faults|Moves|Alone) | Functions | Creation | Finishes,
 	Start: func(app *App, _ uint64, use func(System)) error {
 		inBubble(func(ctx context.Context, background *sync.WaitGroup) {
 			s := &inTest{ctx: ctx, background: background}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -56,7 +57,7 @@ func (w *world) visit(n Name) {
 // mayBeEmpty reports whether a name may have a group in which no command has succeeded: for a moment, or for good if its first caller has died.
 func (m *model) mayBeEmpty(w *world, n Name) bool {
 	return !m.types[n.kind()].Added && (w.groups[n].visited || m.abandoned[n] ||
-		slices.ContainsFunc(w.calls, func(r request) bool { return m.calls[r.number].creates(n) }) ||
+		slices.ContainsFunc(w.calls, func(r request) bool { return m.mayCreate(m.calls[r.number], n) }) ||
 		slices.ContainsFunc(w.messages, func(g message) bool { return g.to == n && g.reply == "" }))
 }
 
@@ -90,20 +91,35 @@ func (m *model) mayRefuse(w *world, c *Call) (all []Outcome) {
 		if m.mayNotFit(w, p.Name, p.needs()) || m.mayRefusePuts(p.Name, p.Script) || c.transaction() && m.types[p.Name.kind()].Machine {
 			all = append(all, unfit)
 		}
-		if !known && c.creates(p.Name) && m.mayBeFull(w, p.Name) {
+		if !known && m.mayCreate(c, p.Name) && m.mayBeFull(w, p.Name) {
 			all = append(all, tooManyGroups)
 		}
 		if !known && m.sight(w, p.Name) == noGroup {
-			all = append(all, noGroup)
+			all = append(all, cmp.Or(m.missingObject(w, c, p.Name), noGroup))
 		}
 	}
-	if s := c.Parts[0].Script; !known && c.edits() && !s.creates() && !w.groups[c.first()].exists { // even if the name has too many keys
-		all = append(all, withoutObject(s.Edit))
+	if missing := m.missingObject(w, c, c.first()); !known && missing != "" { // even if the name has too many keys
+		all = append(all, missing)
+	}
+	if s := c.Parts[0].Script; !known && c.edits() && !s.creates() && m.lacksObject(w, c.first()) {
+		all = append(all, withoutObject(s.Edit)) // likewise
 	}
 	if !known && c.transaction() && c.returns(huge) {
 		all = append(all, tooLarge)
 	}
 	return all
+}
+
+// missingObject returns the outcome of a call whose first operation on a name needs an object, if there is none.
+func (m *model) missingObject(w *world, c *Call, n Name) Outcome {
+	step := c.firstStepOf(n)
+	switch {
+	case c.edits() || m.existence(w, n, c.Parts[step].Script) != notFound:
+		return ""
+	case c.transaction():
+		return notFound.inStep(step)
+	}
+	return notFound
 }
 
 // read counts a query as a use. It is recorded after the query has returned, so a node that fails can lose it.
@@ -119,12 +135,12 @@ func (w *world) exchanges(n Name) bool {
 }
 
 // settle forgets all latitude that lasts for less than the patience.
-func (m *model) settle(w *world) {
+func (m *model) settle(w *world, now time.Duration) {
 	for n := range w.groups {
 		w.groups[n].ended, w.groups[n].visited = m.owesItems(Name(n), w.groups[n].former...), false
 	}
 	w.effects = slices.DeleteFunc(w.effects, func(e effect) bool { // one that is repeated after a restore can wait for a build like any other
 		needs := m.app.scripts[e.script].Needs
-		return !m.owed(e) && (e.canceled || needs == "" || !m.mayNotFit(w, e.name, needs))
+		return !m.owed(e) && !m.mayOutliveItsCommand(e, now) && (e.canceled || needs == "" || !m.mayNotFit(w, e.name, needs))
 	})
 }

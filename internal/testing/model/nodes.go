@@ -37,7 +37,7 @@ var (
 )
 
 func throughAdmin(name string, json bool) Target {
-	features := All&^(Builds|Restores|LongWaits) | Bursts
+	features := All&^(Builds|Restores|LongWaits) | Bursts | Creation | Finishes
 	if !json {
 		features |= Functions
 	}

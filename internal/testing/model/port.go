@@ -56,6 +56,10 @@ func (f failed) told() Outcome {
 		return rejectedIn(f.step)
 	case f.is(errOwn):
 		return rejected
+	case f.is(group.ErrNotFound) && f.outcome == group.Final:
+		return notFound.inStep(f.step)
+	case f.is(group.ErrExists) && f.outcome == group.Final:
+		return objectExists.inStep(f.step)
 	case f.is(group.ErrAborted):
 		return notDone
 	}

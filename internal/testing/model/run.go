@@ -305,10 +305,11 @@ func (r *runner) returned(number int, outcome Outcome, err error, noJSON bool) {
 			r.report.Allow(oldBuild)
 		}
 		r.countEdit(c, outcome)
+		r.countCreation(c, outcome)
 		r.trace(now, "%s%s: %s%s", when(c == nil, "add %v", r.model.names[number]), when(c != nil, "%v", c), outcome, when(outcome == unknown || outcome == notDone, " (%v)", err))
 		if r.model.returned(now, number, outcome, noJSON); c != nil && !r.extra {
-			if c.Wrapped && outcome == rejectedIn(0) {
-				outcome = rejected
+			if c.Wrapped {
+				outcome = Outcome(strings.TrimSuffix(string(outcome), " in step 0"))
 			}
 			r.report.observed = append(r.report.observed, fmt.Sprintf("%v returns %s", &Call{Parts: c.Parts}, outcome))
 		}
@@ -326,11 +327,14 @@ func (r *runner) look() {
 }
 
 // acted is called when an effect succeeds.
-func (r *runner) acted(id string, arg Arg) {
+func (r *runner) acted(name, id string, arg Arg) {
 	r.observe(func(now time.Duration) {
 		r.trace(now, "effect #%d runs%s", arg.Script, r.app.damage(arg))
 		if r.app.damage(arg) != "" {
 			r.model.violate("an effect runs without a field of its argument", "#%d", arg.Script)
+		}
+		if owner := r.app.owners[arg.Script].String(); name != owner {
+			r.model.violate("an effect gets the wrong name", "#%d of %s gets %q", arg.Script, owner, name)
 		}
 		for other, script := range r.ids {
 			if other == id && script != arg.Script || other != id && script == arg.Script && r.began[script] == 1 {
@@ -339,6 +343,8 @@ func (r *runner) acted(id string, arg Arg) {
 		}
 		r.ids[id] = arg.Script
 		r.model.effectRan(now, arg.Script)
+		r.countFinish(arg.Script)
+		r.model.acted[arg.Script] = now
 	})
 }
 
@@ -357,6 +363,7 @@ func (r *runner) watch(n Name) {
 			r.observe(func(now time.Duration) {
 				if r.trace(now, "the watcher of %v gets: %s", n, sight); ctx.Err() == nil && !(r.model.shaken && (sight == unknown || sight == notDone)) {
 					r.model.watched(now, n, sight)
+					r.report.Counts["watch: "+class(string(sight))]++
 				}
 			})
 			over = sight == noGroup

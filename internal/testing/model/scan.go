@@ -122,6 +122,8 @@ func (r *runner) observeScan(number int, n Name, got *scanned, err *error) {
 		case *err != nil && strings.Contains((*err).Error(), group.ErrStateMismatch.Error()):
 			outcome = unfit
 		case *err != nil:
+		case !got.exists && m.types[n.kind()].Explicit:
+			outcome = notFound
 		case !got.exists && m.types[n.kind()].Added:
 			outcome = noGroup
 		default:

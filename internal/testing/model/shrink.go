@@ -27,6 +27,9 @@ func reduce(s *driver.Shrinker, c *Case) {
 		if !slices.ContainsFunc(c.Steps, func(s *Step) bool { return s.Do == add }) {
 			driver.Unset(s, &t.Added)
 		}
+		if !c.hasCreators() {
+			driver.Unset(s, &t.Explicit)
+		}
 	}
 }
 
@@ -59,6 +62,12 @@ func reduceCall(s *driver.Shrinker, c *Call) {
 			driver.Unset(s, &script.Needs)
 			driver.Unset(s, &script.Result)
 			driver.Unset(s, &script.Stamps)
+			driver.Unset(s, &script.Creator)
+			for k := range script.Acts {
+				if script.Acts[k].Verb == do {
+					driver.Unset(s, &script.Acts[k].Then)
+				}
+			}
 		})
 	}
 }

@@ -26,7 +26,8 @@ func Simulated(fleets rig.Target) Target {
 			use(s)
 		})
 	}
-	return Target{Name: "sim", Features: All | Bursts | Upgrades | Functions, Slack: 2 * time.Second, Start: start}
+	const features = All | Bursts | Upgrades | Functions | Creation | Finishes
+	return Target{Name: "sim", Features: features, Slack: 2 * time.Second, Start: start}
 }
 
 // simulated is the only System that has deploys and restores.

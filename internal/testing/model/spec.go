@@ -2,7 +2,6 @@ package model
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -98,7 +97,7 @@ var outcomes = map[Failure]Outcome{
 }
 
 func succeeded(views ...string) Outcome { return Outcome("ok " + strings.Join(views, " ")) }
-func rejectedIn(step int) Outcome       { return Outcome(fmt.Sprint(rejected, " in step ", step)) }
+func rejectedIn(step int) Outcome       { return rejected.inStep(step) }
 
 func (o *object) view() string { return viewOf(o.log, o.blocked, o.quota) + o.stored().view }
 
@@ -118,6 +117,9 @@ func (m *model) obstacle(w *world, n Name, needs Need) Outcome {
 
 // failure returns how a command fails, and whether that is a refusal. Whatever a state machine returns is an answer.
 func (m *model) failure(w *world, n Name, s *Script) (failure Outcome, refusal bool) {
+	if failure = m.existence(w, n, s); failure != "" {
+		return failure, false
+	}
 	if s.Always || w.groups[n].blocked {
 		failure = outcomes[s.Fails]
 	}
@@ -178,12 +180,12 @@ func (m *model) commit(w *world, n Name, ends bool) {
 	}
 }
 
-// sight is what a query returns. It creates nothing.
+// sight is what a watcher gets. It creates nothing.
 func (m *model) sight(w *world, n Name) Outcome {
 	if !w.groups[n].exists && m.types[n.kind()].Added {
 		return noGroup
 	}
-	return succeeded(w.groups[n].view())
+	return cmp.Or(m.existence(w, n, nil), succeeded(w.groups[n].view()))
 }
 
 // serve carries out a call, at one moment between its beginning and its return.
@@ -223,15 +225,18 @@ func (m *model) single(w *world, c *Call, at time.Duration) (outcome Outcome, an
 		if !c.Parts[0].Scans {
 			m.read(w, n, at)
 		}
-		return m.sight(w, n), false
+		return cmp.Or(m.existence(w, n, nil), m.sight(w, n)), false
 	}
 	if s.Edit != nil {
 		return m.edit(w, n, s, at)
 	}
+	if m.existence(w, n, s) == notFound {
+		return notFound, false
+	}
 	if refusal := m.refusal(w, n, s, s.Needs); refusal != "" {
 		return refusal, false
 	}
-	if s.Result == huge && c.key() != "" {
+	if s.Result == huge && c.key() != "" && m.existence(w, n, s) == "" {
 		return tooLarge, false
 	}
 	failure, view, ends := m.apply(w, n, s, "", at)
@@ -256,6 +261,9 @@ func (m *model) transact(w *world, c *Call, at time.Duration) (outcome Outcome, 
 		if m.types[n.kind()].Machine || ends[n] {
 			return unfit, false
 		}
+		if m.existence(trial, n, s) == notFound {
+			return notFound.inStep(i), false
+		}
 		if s == nil {
 			if refusal := m.obstacle(trial, n, ""); refusal != "" && refusal != tooManyGroups {
 				return refusal, false
@@ -268,7 +276,7 @@ func (m *model) transact(w *world, c *Call, at time.Duration) (outcome Outcome, 
 		}
 		var failure Outcome
 		if failure, views[i], ends[n] = m.apply(trial, n, s, "", at); failure != "" {
-			return rejectedIn(i), true
+			return failure.inStep(i), true
 		}
 	}
 	if c.returns(huge) {
@@ -328,11 +336,12 @@ func (m *model) deliveries(w *world) (all []event) {
 			w.messages = slices.Delete(w.messages, i, i+1)
 			w.visit(g.to)
 			failure, view, ends := tooLarge, "", false // an object does not apply a command whose result a reply cannot hold
-			if g.then == 0 || s.Result != large && s.Result != huge {
+			if g.then == 0 || s.Result != large && s.Result != huge || m.existence(w, g.to, s) != "" {
 				failure, view, ends = m.apply(w, g.to, s, g.reply, g.sent)
 			}
 			if m.commit(w, g.to, ends); g.then != 0 {
 				reply := message{from: g.to, to: g.from, script: g.then, reply: noteOf(view, failure != ""), sent: g.sent}
+				reply.reply += existenceNote(failure == notFound, failure == objectExists)
 				if g.needs == newField { // a reply has the argument
 					reply.needs = newField
 				}

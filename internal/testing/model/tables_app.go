@@ -92,9 +92,13 @@ func addStream[T any](t *tableSet, s *group.StreamOf[T], text func(T) string) {
 		s.KeepFor(t.KeepFor)
 	}
 	if t.Consumers {
-		group.Consume(s, "export-"+streamNames[stream], func(_ context.Context, _ group.Caller, name string, items []group.Item[T]) error {
+		consumer := "export-" + streamNames[stream]
+		group.Consume(s, consumer, func(ctx context.Context, _ group.Caller, name string, items []group.Item[T]) error {
 			if t.app.outage.Load() {
 				return errors.New("the outside world does not answer")
+			}
+			if group.NameOf(ctx) != name { // the model notices that the items never arrive
+				return errors.New("the context has another name")
 			}
 			t.app.consumed(source{Name(slices.Index(Names(), name)), stream}, texts(items...))
 			return nil

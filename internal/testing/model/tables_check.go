@@ -121,7 +121,7 @@ func (r *runner) follow(s source) {
 					} else if why := toldOfStream(err); ctx.Err() == nil {
 						r.trace(now, "the follower of %v ends: %v", s, err)
 						r.model.followerEnds(now, s, why)
-						again, over = why == trimmed || why == broken, why == noGroup
+						again, over = why == trimmed || why == broken, why == noGroup || why == notFound
 					}
 				})
 			}
@@ -154,6 +154,9 @@ func (m *model) followerEnds(now time.Duration, s source, why Outcome) {
 			return at.restored || slices.ContainsFunc(o.former, func(c *contents) bool { return c.has(s.stream, at.last...) }), ""
 		case noGroup:
 			return m.types[s.name.kind()].Added && len(at.last) == 0 && (!o.exists || o.ended), ""
+		case notFound: // the object may have been created since
+			wasMissing := len(at.last) == 0 || len(o.former) > 0 || at.restored
+			return m.uncreated(w, s.name) || m.types[s.name.kind()].Explicit && wasMissing, ""
 		case unfit:
 			return m.mayNotFit(w, s.name, ""), ""
 		}
@@ -161,7 +164,7 @@ func (m *model) followerEnds(now time.Duration, s source, why Outcome) {
 	}); !explained {
 		m.violate("a follower ends without a reason", "%v: %s after %v", s, why, at.last)
 	}
-	if at.followed = why != noGroup; why == trimmed || why == broken {
+	if at.followed = why != noGroup && why != notFound; why == trimmed || why == broken || why == notFound {
 		at.last, at.restored = nil, false
 	}
 }

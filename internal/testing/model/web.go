@@ -34,6 +34,8 @@ func webStepOf(p Part) webStep {
 	switch {
 	case p.Script != nil && p.Script.Needs == newOperation:
 		s.Operation, s.Argument = "novel", new(argOf(p.Script))
+	case p.Script != nil && p.Script.Creator != "":
+		s.Operation, s.Argument = string(p.Script.Creator), new(argOf(p.Script))
 	case p.Script != nil:
 		s.Operation, s.Argument = "run", new(argOf(p.Script))
 	case p.Scrawls:
@@ -104,6 +106,7 @@ var causeNames = map[error]string{
 	group.ErrStateTooLarge: "group.ErrStateTooLarge", group.ErrCannotEncode: "group.ErrCannotEncode", group.ErrUnknownOperation: "group.ErrUnknownOperation",
 	group.ErrInvalidArgument: "group.ErrInvalidArgument", group.ErrStateMismatch: "group.ErrStateMismatch", group.ErrIndexNotReady: "group.ErrIndexNotReady",
 	group.ErrNoGroup: "group.ErrNoGroup", group.ErrKeyReused: "group.ErrKeyReused", group.ErrAborted: "group.ErrAborted",
+	group.ErrNotFound: "group.ErrNotFound", group.ErrExists: "group.ErrExists",
 }
 
 func readFailure(d *json.Decoder) error {

@@ -109,7 +109,7 @@ func (a Act) timerKey() int {
 	if a.Script.Needs == newOperation {
 		return -1 - a.Key
 	}
-	return a.Key
+	return a.Key + 10*slices.Index([]Creator{"", creates, createsNew}, a.Script.Creator)
 }
 
 func (s *Script) has(v Verb) bool {
@@ -200,7 +200,7 @@ func (w *watcher) see(sight Outcome, strict bool) bool {
 	for i, s := range w.unseen {
 		if s.sight == sight {
 			w.seen, w.unseen = sight, w.unseen[i+1:]
-			if w.attached = !s.last && sight != blank; sight == noGroup {
+			if w.attached = !s.last && sight != blank && sight != notFound; sight == noGroup {
 				*w = watcher{}
 			}
 			return true
@@ -230,7 +230,8 @@ func (m *model) overdue(w *world, now time.Duration) string {
 		return ""
 	}
 	for _, e := range w.effects {
-		if m.owed(e) && !m.app.outage.Load() && !m.mayNotFit(w, e.name, m.app.scripts[e.script].Needs) {
+		waits := m.app.outage.Load() || m.isRetried(e, now) || m.mayNotFit(w, e.name, m.app.scripts[e.script].Needs)
+		if m.owed(e) && !waits {
 			return fmt.Sprintf("effect #%d does not run", e.script)
 		}
 	}

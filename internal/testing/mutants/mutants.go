@@ -99,6 +99,7 @@ func All() []Mutant {
 		diagnosisMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, leaseMutants,
 		togetherMutants, attemptMutants, directMutants, seriesMutants, operatorMutants, operatorIndexMutants, commandMutants,
 		modelMutants, tableModelMutants, editMutants, functionMutants, deployMutants, historyMutants, indexMutants,
+		creationMutants, finishMutants,
 		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
 		copysetMutants,
 		fewLinksMutants, subscriberMutants, simulatedSubscriberMutants,
