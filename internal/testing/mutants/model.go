@@ -20,7 +20,7 @@ func foundByModel(name, file, old, new, target, features string) Mutant {
 // modelMutants are bugs that show only where features meet.
 var modelMutants = []Mutant{
 	foundByModel("key-keeps-a-refusal", "internal/state/rsm/keys/keys.go",
-		"if keyed && !refused {", "if keyed && (!refused || err != nil) {", "Grouptest", "keys,refusals"),
+		"keyed && !refused &&", "keyed && (!refused || err != nil) &&", "Grouptest", "keys,refusals"),
 	foundByModel("key-answers-another-command", "internal/state/rsm/keys/keys.go",
 		"if first.Fingerprint() != fingerprint {", "if first.Fingerprint()[0] != fingerprint[0] {", "Grouptest", "keys"),
 	foundByModel("key-of-a-transaction-keeps-a-refusal", "internal/state/rsm/transaction/protocol.go",

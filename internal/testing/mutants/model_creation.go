@@ -10,9 +10,9 @@ func inCreation(name, file, old, new, target, features string) Mutant {
 // creationMutants let an operation leave something behind for an object that no command has created.
 var creationMutants = []Mutant{
 	inCreation("key-of-a-transaction-keeps-not-found", "internal/state/rsm/transaction/steps.go",
-		"&& !uncreated", "&& (true || !uncreated)", "Grouptest", "keys,transactions,added"),
+		"&& !typedef.IsUncreated(err)", "&& (true || !typedef.IsUncreated(err))", "Grouptest", "keys,transactions,added"),
 	inCreation("any-edit-creates-an-object", "internal/state/rsm/trial/run.go",
-		"err == nil && !c.Creates() {", "err == nil && !c.Creates() && false {", "GrouptestTables", "edits,added"),
+		"if command.Existing &&", "if false && command.Existing &&", "GrouptestTables", "edits,added"),
 }
 
 // finishMutants are bugs of effects that end with a command.

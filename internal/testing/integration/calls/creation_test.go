@@ -22,6 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/node/adminapi"
+	"github.com/raftfleet/raftfleet/internal/testing/model/editing"
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
 
@@ -160,6 +161,29 @@ func TestHazard460_TransactionsCreateOnlyWithACreatingCommand(t *testing.T) {
 		}))
 		gives(t, 7)(s.balance.Call(ctx, c, "m"))
 	})
+}
+
+func TestHazard460_OnlyAnEditThatInsertsCreates(t *testing.T) {
+	t.Parallel()
+	type profile struct{ Name string }
+	d := group.DefineObject("profile", func() *profile { return new(profile) })
+	group.Command0(d, "open", func(*profile) (int, error) { return 0, nil }).Creates()
+	length := group.Query0(d, "length", func(p *profile) (int, error) { return len(p.Name), nil })
+	ctx, f := t.Context(), grouptest.NewFleet(t, d)
+	f.Add("ann", d)
+	edit := func(mode relation.Mode) (problems int) {
+		columns, cells := editing.CellsOf(profile{"Ann"})
+		outcome, _ := editing.Send(ctx, f, d, relation.Edit{
+			Table: relation.Table{Type: "profile", Kind: relation.States, Columns: columns},
+			Mode:  mode, Changes: []relation.Change{{Object: "ann", Rows: 1, Cells: cells}},
+		})
+		return len(outcome.Problems)
+	}
+	gives(t, 0)(edit(relation.Delete), nil)
+	gives(t, 1)(edit(relation.Update), nil)
+	failsWith(t, group.ErrNotFound)(length.Call(ctx, f, "ann"))
+	gives(t, 0)(edit(relation.Insert), nil)
+	gives(t, 3)(length.Call(ctx, f, "ann"))
 }
 
 func TestOneOfManyCallersCreatesANewObject(t *testing.T) {
