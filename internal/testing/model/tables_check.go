@@ -154,9 +154,8 @@ func (m *model) followerEnds(now time.Duration, s source, why Outcome) {
 			return at.restored || slices.ContainsFunc(o.former, func(c *contents) bool { return c.has(s.stream, at.last...) }), ""
 		case noGroup:
 			return m.types[s.name.kind()].Added && len(at.last) == 0 && (!o.exists || o.ended), ""
-		case notFound: // the object may have been created since
-			wasMissing := len(at.last) == 0 || len(o.former) > 0 || at.restored
-			return m.uncreated(w, s.name) || m.types[s.name.kind()].Explicit && wasMissing, ""
+		case notFound: // the object may have been created since. After an item, the stream is broken instead
+			return m.types[s.name.kind()].Explicit && len(at.last) == 0, ""
 		case unfit:
 			return m.mayNotFit(w, s.name, ""), ""
 		}
@@ -164,7 +163,7 @@ func (m *model) followerEnds(now time.Duration, s source, why Outcome) {
 	}); !explained {
 		m.violate("a follower ends without a reason", "%v: %s after %v", s, why, at.last)
 	}
-	if at.followed = why != noGroup && why != notFound; why == trimmed || why == broken || why == notFound {
+	if at.followed = why != noGroup && why != notFound; why == trimmed || why == broken {
 		at.last, at.restored = nil, false
 	}
 }
