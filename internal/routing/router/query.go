@@ -253,7 +253,7 @@ func (r *Router) queryStale(
 
 // ReadOutcome returns the outcome of a call that has proposed nothing, and has ended with err.
 func ReadOutcome(err error) group.Outcome {
-	if group.OutcomeOf(err) == group.Final {
+	if group.OutcomeOf(err) == group.Final || errors.Is(err, protocol.ErrDormant) { // no read wakes a group
 		return group.Final
 	}
 	return group.NotProposed

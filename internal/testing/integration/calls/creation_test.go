@@ -186,6 +186,30 @@ func TestHazard460_OnlyAnEditThatInsertsCreates(t *testing.T) {
 	gives(t, 3)(length.Call(ctx, f, "ann"))
 }
 
+// The key makes the group linger after its end.
+func TestHazard460_AnAddedObjectThatHasEndedIsNotFound(t *testing.T) {
+	t.Parallel()
+	d := group.DefineObject("visit", func() *int { return new(int) })
+	once := group.Command0WithMeta(d, "once", func(m group.Meta, _ *int) (int, error) {
+		group.End(m)
+		return 1, nil
+	}).Creates()
+	read := func(n *int) (int, error) { return *n, nil }
+	query, command := group.Query0(d, "query", read), group.Command0(d, "command", read)
+	fleettest.Synctest(t, func(t *testing.T) {
+		ctx, node := t.Context(), fleettest.Start(t, 1, d).Node(0)
+		gives(t, 0)(0, node.AddConsensusGroup(ctx, "ann", 1, d))
+		gives(t, 1)(once.Call(ctx, node, "ann", group.WithKey("k")))
+		for range 2 {
+			failsWith(t, group.ErrNotFound)(query.Call(ctx, node, "ann"))
+			failsWith(t, group.ErrNotFound)(command.Call(ctx, node, "ann"))
+			failsWith(t, group.ErrNotFound)(command.Call(ctx, node, "ann", group.WithKey("other")))
+			failsWith(t, group.ErrNotFound)(0, group.Transact(ctx, node, command.On("ann")))
+			time.Sleep(2 * time.Minute)
+		}
+	})
+}
+
 func TestOneOfManyCallersCreatesANewObject(t *testing.T) {
 	t.Parallel()
 	s := newSavings()
