@@ -262,7 +262,7 @@ func inZone(wall time.Time, zone *time.Location) (at time.Time, err error) {
 	return at, nil
 }
 
-var arrayPart = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"|[{},]|[^{},"\s](?:[^{},"]*[^{},"\s])?|"`)
+var arrayPart = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"|[{},]|(?:\\.|[^{},"\s])(?:\s*(?:\\.|[^{},"\s]))*|"`)
 var arrayEscape = regexp.MustCompile(`(?s)\\(.)`)
 
 // arrayAsJSON converts an array as PostgreSQL writes it, such as {go,"two words",NULL}. Its elements become strings.
@@ -277,7 +277,7 @@ func arrayAsJSON(array []byte) (text []byte) {
 		case part[0] == '"':
 			text = relation.AppendQuoted(text, arrayEscape.ReplaceAll(part[1:len(part)-1], []byte("$1")))
 		default:
-			text = relation.AppendQuoted(text, part)
+			text = relation.AppendQuoted(text, arrayEscape.ReplaceAll(part, []byte("$1")))
 		}
 	}
 	return text
