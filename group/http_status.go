@@ -11,8 +11,8 @@ import "errors"
 //	409  ErrExists, ErrTooManyGroups, ErrNoHistory
 //	422  an error that the operation has returned, such as your own or ErrDuplicate; ErrKeyReused
 //	429  ErrOverloaded, ErrTooManyKeys
-//	500  ErrPanicked, ErrResultLost, and other failures that a retry does not fix
-//	503  nothing was applied, and a retry may succeed
+//	500  ErrPanicked, ErrResultLost, a client's rejected token, and other failures that a retry does not fix
+//	503  nothing was applied, and a retry may succeed; also if the caller has canceled the call
 //	504  the command may have been applied: retry it with the same idempotency key
 //
 // It differs from the API where a status alone would mislead. The API answers 422 for an operation's error, and says in

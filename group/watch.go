@@ -25,7 +25,7 @@ import (
 // the name. While there is none, it yields the result from the state of a new one, or [ErrNotFound]; see
 // [Operation.Creates].
 //
-// The passing of time alone does not run the query again, see [Meta.Now].
+// The passing of time alone may run the query again, but do not rely on that, see [Meta.Now].
 func (o *Operation[S, A, R]) Watch(ctx context.Context, c Caller, group string, arg A) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
 		var none R
