@@ -103,7 +103,8 @@ func (s *State) Apply(index uint64, entry []byte, to Consumer) error {
 
 // beginEntry does what comes before the items of a batch.
 func (s *State) beginEntry(index uint64, r *logentry.Batch, to Consumer) error {
-	s.Time, s.begun, s.running.meta.Index = max(s.Time, r.Time), index, 0
+	s.Time, s.begun = max(s.Time, r.Time), index
+	s.running.outdateMeta()
 	s.sessions.Expire(s.Time)
 	if s.Ledger.Used() {
 		s.running.begin(s, index, -1)

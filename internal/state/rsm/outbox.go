@@ -25,7 +25,7 @@ type command struct {
 	state *State
 	index uint64
 	out   Output
-	meta  group.Meta // of the last command of a state machine, see currentMeta
+	meta  *group.Meta // of the last command of a state machine, or nil; see currentMeta
 }
 
 func (c *command) begin(s *State, index uint64, item int) {
@@ -34,10 +34,20 @@ func (c *command) begin(s *State, index uint64, item int) {
 
 // currentMeta returns the Meta for the machine. Most commands have that of the one before.
 func (c *command) currentMeta() *group.Meta {
-	if s, m := c.state, &c.meta; m.Index != c.index || feature.Exceeds(s.Rules, uint8(m.Rules)) || m.Behavior != s.Behavior {
+	if c.meta == nil {
+		c.meta = new(group.Meta)
+	}
+	if s, m := c.state, c.meta; m.Index != c.index || feature.Exceeds(s.Rules, uint8(m.Rules)) || m.Behavior != s.Behavior {
 		*m = program.WithCommand(s.Meta(c.index), typedef.Command{Outbox: c})
 	}
-	return &c.meta
+	return c.meta
+}
+
+// outdateMeta makes the next command get a new Meta.
+func (c *command) outdateMeta() {
+	if c.meta != nil {
+		c.meta.Index = 0
+	}
 }
 
 func (c *command) release(to Consumer) {
