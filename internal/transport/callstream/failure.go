@@ -20,7 +20,7 @@ var causes = [...]error{
 	group.ErrUnknownOperation, group.ErrInvalidArgument, group.ErrNoJSON, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
 	group.ErrStateMismatch, group.ErrTooManyMessages, group.ErrKeyReused, group.ErrTooManyKeys, group.ErrAborted, group.ErrResultLost,
 	group.ErrTableLimit, group.ErrNoMemory, group.ErrIndexNotReady, group.ErrDuplicate, group.ErrTrimmed, group.ErrStreamBroken, group.ErrNoSpace,
-	group.ErrTablesFull, group.ErrNoHistory,
+	group.ErrTablesFull, group.ErrNoHistory, group.ErrNotFound, group.ErrExists,
 }
 
 // maxText limits the text of an error that is not a machine's. It may repeat what the client has sent.
