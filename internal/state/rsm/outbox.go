@@ -37,7 +37,8 @@ func (c *command) currentMeta() *group.Meta {
 	if c.meta == nil {
 		c.meta = new(group.Meta)
 	}
-	if s, m := c.state, c.meta; m.Index != c.index || feature.Exceeds(s.Rules, uint8(m.Rules)) || m.Behavior != s.Behavior {
+	s, m := c.state, c.meta
+	if m.Index != c.index || feature.Exceeds(s.Rules, uint8(m.Rules)) || m.Behavior != s.Behavior {
 		*m = program.WithCommand(s.Meta(c.index), typedef.Command{Outbox: c})
 	}
 	return c.meta
