@@ -38,6 +38,7 @@ func unanswered(ctx context.Context, asked ident.NodeID, err error) error {
 // backoff remembers the last node that did not answer a call, so that the call asks others for a while.
 type backoff struct {
 	exec   scheduler.Exec
+	end    time.Time // of the call, see limit; zero if only its context limits it
 	began  time.Time // the call, until it has waited for anything. It spares the first attempt a look at the clock
 	asked  cache.Route
 	again  time.Time // when that node may be asked again
@@ -51,6 +52,15 @@ type backoff struct {
 	// refuser is the node of the last attempt that has failed, and refusals how many in a row have failed there.
 	refuser  ident.NodeID
 	refusals int
+}
+
+// limit returns a context that ends with the call. Lookups and pauses have timeouts of their own, which could otherwise
+// extend it. Such a context is costly, so a first attempt on a known route does without.
+func (b *backoff) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, own := ctx.Deadline(); own || b.end.IsZero() {
+		return ctx, func() {}
+	}
+	return scheduler.WithDeadline(ctx, b.exec, b.end)
 }
 
 // level returns how long to pause after a round, as the tries of Router.Backoff. The pauses start over with each life

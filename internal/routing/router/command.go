@@ -144,10 +144,12 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 		// The application repeats a command whose outcome it does not know, so it may have been proposed already.
 		c.repeated, c.proposed, c.command.ID, c.mayBeLater = true, true, id, true
 	}
-	var last error
+	c.backoff.end = c.deadline
+	between, limited := ctx, false // the context for what happens between attempts
+	var last error                 // of the round before, until this one has made an attempt
 	for {
 		c.backoff.probeWith(c.router) // the command may have waited for a lock, and have its answer by now
-		route, err := c.route(ctx)
+		route, err := c.route(between)
 		if err == nil && o.Group != 0 && route.Group != o.Group {
 			if route.Group < o.Group { // the caller knows a later group of the name, and its next call must find that
 				c.router.ForgetRoute(c.name, route.Group)
@@ -159,7 +161,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 			return nil, fmt.Errorf("group %s has been replaced: %w", o.Group, rpc.ErrNobodyToAsk)
 		}
 		if err == nil && c.former == nil {
-			err = c.router.checkType(ctx, c.name, route, o.Type)
+			err = c.router.checkType(between, c.name, route, o.Type)
 			if errors.Is(err, group.ErrWrongType) && o.OnDemand != nil && c.revives == 0 {
 				err = protocol.ErrDormant // it may just have ended, which the catalog does not know yet
 			}
@@ -174,6 +176,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 					continue // the leader did not answer while the session was registered: find another route
 				}
 				c.tries++
+				last = nil
 				c.limitWait(route, &o)
 				a := c.router.sendCommand(ctx, route, &c.command, c.span, c.backoff.attemptDeadline(c.deadline))
 				if err = c.settle(route, &a); err == nil {
@@ -181,18 +184,24 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				}
 			}
 		}
+		if !limited {
+			var cancel context.CancelFunc
+			between, cancel = c.backoff.limit(ctx)
+			defer cancel()
+			limited = true
+		}
 		if c.backoff.waits(); errors.Is(err, group.ErrNoGroup) {
-			if err = c.withoutGroup(ctx, o, err); err == nil {
+			if err = c.withoutGroup(between, o, err); err == nil {
 				continue
 			}
 		}
-		if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) || c.fallsBack(err) {
+		if err = c.router.unlessHalted(between, c.name, err); !c.retriable(err) || c.fallsBack(err) {
 			if c.proposed && !errors.Is(err, group.ErrSessionExpired) {
 				c.retain()
 			} else {
 				c.finish()
 			}
-			return nil, err
+			return nil, withLast(c.name, err, last)
 		}
 		if !o.Request { // the steps of a transaction go on
 			if err := c.backoff.yield(ctx, c.rounds, c.proposed, err); err != nil {
@@ -204,7 +213,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 		if c.router.Exec.Now().After(c.deadline) {
 			err = context.DeadlineExceeded
 		} else {
-			err = c.pause(ctx, err)
+			err = c.pause(between, err)
 		}
 		if err != nil {
 			c.retain()
@@ -317,6 +326,8 @@ func (c *commandCall) prepare(ctx context.Context, route cache.Route) error {
 
 // establish registers a session. If another call is doing that already, it waits for that call.
 func (c *commandCall) establish(ctx context.Context, s *sessionclient.Client, g ident.GroupID) error {
+	ctx, cancel := c.backoff.limit(ctx)
+	defer cancel()
 	return s.Establish(ctx, c.router.Exec, func(ctx context.Context) (uint64, error) {
 		for {
 			route, err := c.router.routeAvoiding(ctx, c.name, &c.backoff)

@@ -30,7 +30,8 @@ func (r *Router) Commands(ctx context.Context, began time.Time, name string, bod
 	calls := make([]oneOfMany, len(bodies))
 	var refusal error
 	for i, body := range bodies {
-		calls[i].commandCall = commandCall{router: r, name: name, deadline: deadline, backoff: backoff{exec: r.Exec}}
+		avoid := backoff{exec: r.Exec, end: deadline}
+		calls[i].commandCall = commandCall{router: r, name: name, deadline: deadline, backoff: avoid}
 		refusal = calls[i].setBody(body, &o)
 	}
 	switch {

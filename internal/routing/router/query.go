@@ -50,12 +50,14 @@ func (r *Router) tryQuery(
 	ctx context.Context, deadline time.Time, name string, query typedef.Query, o calloption.Options,
 	span tracing.Context, tries *int,
 ) ([]byte, error) {
-	avoid := backoff{exec: r.Exec}
+	avoid := backoff{exec: r.Exec, end: deadline}
+	between := ctx                // the context for what happens between attempts
+	var last error                // of the round before, until this one has made an attempt
 	for rounds := 1; ; rounds++ { // also those that found nobody to ask
 		var result []byte
 		route, err := r.findRoute(ctx, name, &avoid)
 		if err == nil {
-			err = cmp.Or(ctx.Err(), r.checkType(ctx, name, route, o.Type))
+			err = cmp.Or(ctx.Err(), r.checkType(between, name, route, o.Type))
 		}
 		if err == nil && route.Group == 0 && o.AsOf != 0 {
 			return nil, history.ErrAbsent
@@ -68,6 +70,7 @@ func (r *Router) tryQuery(
 		}
 		if err == nil {
 			*tries++
+			last = nil
 			result, err = r.queryOnce(ctx, route, query, o, span, rounds, avoid.attemptDeadline(deadline), deadline)
 			if err == nil {
 				return result, nil
@@ -78,25 +81,31 @@ func (r *Router) tryQuery(
 			avoid.note(route, err)
 			r.learn(name, route, err)
 		}
+		if rounds == 1 {
+			var cancel context.CancelFunc
+			between, cancel = avoid.limit(ctx)
+			defer cancel()
+		}
 		if errors.Is(err, group.ErrNoGroup) && o.OnDemand != nil {
 			// The catalog's leader has confirmed it during this query, see groupNamed.
-			if err = r.mayReadNew(ctx, name, o.Type, err); err == nil {
+			if err = r.mayReadNew(between, name, o.Type, err); err == nil {
 				return r.queryAbsent(name, query, &o)
 			}
 		}
 		if o.Read != calloption.Local {
-			err = r.unlessHalted(ctx, name, err)
+			err = r.unlessHalted(between, name, err)
 		}
 		if !Retriable(err) || o.Read == calloption.Local && !passesLocally(err) {
-			return nil, err
+			return nil, withLast(name, err, last)
 		}
+		last = err
 		if err := avoid.yield(ctx, rounds-1, false, err); err != nil {
 			return nil, err
 		}
 		if r.Exec.Now().After(deadline) {
 			return nil, fmt.Errorf("%w; last: %w", context.DeadlineExceeded, noLeader(name, err))
 		}
-		if e := r.Backoff(ctx, avoid.level(rounds, err), err); e != nil {
+		if e := r.Backoff(between, avoid.level(rounds, err), err); e != nil {
 			return nil, fmt.Errorf("%w; last: %w", e, noLeader(name, err))
 		}
 	}

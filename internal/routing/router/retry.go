@@ -155,6 +155,14 @@ func Retriable(err error) bool {
 	return false
 }
 
+// withLast returns err, unless the call's deadline has cut a lookup short. Then the previous round's error says more.
+func withLast(name string, err, last error) error {
+	if last == nil || !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return fmt.Errorf("%w; last: %w", context.DeadlineExceeded, noLeader(name, last))
+}
+
 // noLeader returns ErrNoLeader if a node answered that the group has no leader, and otherwise err.
 func noLeader(name string, err error) error {
 	var nl *engine.NotLeaderError

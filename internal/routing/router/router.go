@@ -134,6 +134,8 @@ func (r *Router) routeAvoiding(ctx context.Context, name string, avoid *backoff)
 		return route, nil
 	}
 	avoid.waits()
+	ctx, release := avoid.limit(ctx)
+	defer release()
 	// To begin a group, nobody needs to confirm first that it is unused: the catalog skips it otherwise.
 	if c := r.Catalog.Load(); !found && err == nil && (c == nil || !c.IsUnused(name)) {
 		route, err = r.locateRoute(ctx, name, avoid)
@@ -186,6 +188,8 @@ func (r *Router) knownRoute(name string, avoid *backoff) (route cache.Route, fou
 }
 
 func (r *Router) locateRoute(ctx context.Context, name string, avoid *backoff) (cache.Route, error) {
+	ctx, cancel := avoid.limit(ctx)
+	defer cancel()
 	if avoid.first() && name != catalog.GroupName && r.Catalog.Subscribes() {
 		defer r.misses.running.Add(-1)
 		if r.misses.running.Add(1) > singleLookups && r.fetchHint(ctx, name) {
