@@ -30,6 +30,10 @@ func Is(err error) bool {
 	return unreadable || Reason(err) != nil
 }
 
+// IsAnswer reports whether the error of an object's command is an answer, which an idempotency key stores. Besides
+// refusals, that excludes the error of a command that has not run because its object does not exist.
+func IsAnswer(err error) bool { return !Is(err) && !typedef.IsUncreated(err) }
+
 // Reason returns the error of package group that makes an error a refusal, or nil.
 func Reason(err error) error {
 	if errors.Is(err, group.ErrStateTooLarge) && errors.Is(err, group.ErrTableLimit) && !errors.Is(err, group.ErrTablesFull) {

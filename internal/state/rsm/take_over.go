@@ -43,7 +43,7 @@ func (s *State) takeOver() (data []byte, err error) {
 		return data, err
 	}
 	// This build must not write its shape yet. A group that was never used needs none, also if it has come from a snapshot.
-	if fresh, err := program.NewInstance(s.Type.NewMachine()).Typed.AppendObject(nil); err != nil || !bytes.Equal(fresh, data) {
+	if !s.isNewState(data) {
 		return nil, s.Build.Withheld()
 	}
 	return nil, nil
@@ -68,10 +68,12 @@ func (s *State) awaitsCreation() (isNew bool) {
 		return false
 	}
 	defer func() { _ = recover() }() // the first command reports a panic of the program
-	fresh, err := program.NewInstance(s.Type.NewMachine()).Typed.AppendObject(nil)
-	if err != nil {
-		return false
-	}
 	data, err := s.machine.Typed.AppendObject(nil)
+	return err == nil && s.isNewState(data)
+}
+
+// isNewState reports whether data is the encoded state of a new object. The program's constructor may panic.
+func (s *State) isNewState(data []byte) bool {
+	fresh, err := program.NewInstance(s.Type.NewMachine()).Typed.AppendObject(nil)
 	return err == nil && bytes.Equal(data, fresh)
 }

@@ -10,7 +10,7 @@ func inCreation(name, file, old, new, target, features string) Mutant {
 // creationMutants let an operation leave something behind for an object that no command has created.
 var creationMutants = []Mutant{
 	inCreation("key-of-a-transaction-keeps-not-found", "internal/state/rsm/transaction/steps.go",
-		"&& !typedef.IsUncreated(err)", "&& (true || !typedef.IsUncreated(err))", "Grouptest", "keys,transactions,added"),
+		"&& retryable.IsAnswer(err)", "&& !retryable.Is(err)", "Grouptest", "keys,transactions,added"),
 	inCreation("any-edit-creates-an-object", "internal/state/rsm/trial/run.go",
 		"if command.Existing &&", "if false && command.Existing &&", "GrouptestTables", "edits,added"),
 }

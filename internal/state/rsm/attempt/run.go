@@ -194,9 +194,8 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 		a, cause = last.forCaller(), last.err
 		a.Tracked, a.Keys, a.Ended = step.Tracked, last.keys, last.ended
 		if t.Listed && cause != nil {
-			answered := !retryable.Is(cause) && !typedef.IsUncreated(cause)
 			a.Result = typedef.OutcomeFormat.Append(nil,
-				typedef.Outcome{Failed: true, Failure: last.encoded, Answered: answered})
+				typedef.Outcome{Failed: true, Failure: last.encoded, Answered: retryable.IsAnswer(cause)})
 		}
 		if known && (last.keys != nil || !step.Tracked && d.HasClaimed(before)) {
 			rs.all, r.parent = append(rs.all, parent), parent.ticket

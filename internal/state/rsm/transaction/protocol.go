@@ -72,7 +72,7 @@ func isAnswered(o typedef.Outcome) bool {
 	}
 	_, err := protocol.DecodeResult(o.Failure)
 	_, ran := errors.AsType[*group.MachineError](err)
-	return ran && !retryable.Is(err) && !typedef.IsUncreated(err)
+	return ran && retryable.IsAnswer(err)
 }
 
 // prepare locks a participant. The answer has the token, and the outcome of its steps.

@@ -120,7 +120,7 @@ func (c *call) runListed(steps typedef.Steps) typedef.Outcome {
 // failedStep returns the outcome for the error of an operation.
 func (c *call) failedStep(position int, step *typedef.Step, err error) typedef.Outcome {
 	c.stage.Draft.Last = protocol.Run{Command: step.Body, Err: err}
-	answered := feature.RetryableErrors.In(c.Rules) && !retryable.Is(err) && !typedef.IsUncreated(err)
+	answered := feature.RetryableErrors.In(c.Rules) && retryable.IsAnswer(err)
 	return typedef.Outcome{Failed: true, Step: position, Failure: protocol.EncodeAnswer(nil, err, int(c.Rules)), Answered: answered}
 }
 
