@@ -64,7 +64,8 @@ func newImport(a *app) *cobra.Command {
 	flags.IntVar(&f.SkipLines, "skip-lines", 0, "leave out this many lines at the beginning of the file")
 	flags.StringVar(&f.zone, "zone", "", "zone of times that have none, such as UTC or Europe/Berlin")
 	flags.StringVar(&f.decimal, "decimal", "", "decimal mark of numbers: . or ,")
-	flags.StringVar(&f.unit, "duration-unit", "", "unit of durations that are plain numbers: ns, us, ms, s, m or h")
+	flags.StringVar(&f.unit, "duration-unit", "",
+		"unit of durations that are plain numbers, also inside JSON: ns, us, ms, s, m or h")
 	flags.StringVar(&f.separator, "separator", "", "separator of CSV, if it is not a comma, a semicolon, a tab or |")
 	flags.BoolVar(&f.RawText, "raw-text", false, "keep text that is not UTF-8 as it is, instead of failing")
 	flags.BoolVar(&f.dryRun, "dry-run", false,

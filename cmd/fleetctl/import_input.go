@@ -154,9 +154,7 @@ func (in *inputs) addFile(path string, t *relation.Table) error {
 		return err
 	}
 	o := in.options
-	if exported.Version != 0 {
-		o.Parser.Unit = cmp.Or(o.Parser.Unit, time.Nanosecond) // as export writes them
-	}
+	o.Parser.Exported = exported.Version != 0
 	if !strings.EqualFold(filepath.Base(path), t.Name+filepath.Ext(path)) {
 		exported.Version = 0 // it is that of another table
 	}
@@ -214,10 +212,7 @@ func (in *inputs) addDatabase(path string, only *relation.Table) error {
 			return err
 		}
 		if t != nil {
-			o.Findings, o.Parser.Unit = new(dataimport.Findings), in.options.Parser.Unit
-			if versions[name] != 0 {
-				o.Parser.Unit = cmp.Or(o.Parser.Unit, time.Nanosecond) // as export writes them
-			}
+			o.Findings, o.Parser.Exported = new(dataimport.Findings), versions[name] != 0
 			in.all = append(in.all, input{path + ", table " + name, t, dataimport.Values(db.Rows(name), t, o), o.Findings, versions[name]})
 		}
 	}

@@ -154,7 +154,8 @@ func (a *app) givenRow(t *relation.Table, args []string) (_ *dataimport.Row, err
 			return nil, usagef("give the row as JSON", "%v", err)
 		}
 	}
-	for row, err := range dataimport.JSON(text, t, dataimport.Options{}) {
+	asPrinted := dataimport.Options{Parser: tabular.Parser{Unit: time.Nanosecond}}
+	for row, err := range dataimport.JSON(text, t, asPrinted) {
 		if p, is := errors.AsType[*dataimport.Problem](err); is {
 			cause, _, _ := strings.Cut(p.Message, ": give ") // the flags of import
 			return nil, usagef("write the row as fleetctl row get prints it", "%s%s", textIf(p.Column != "", p.Column+": "), cause)
@@ -198,7 +199,7 @@ func (a *app) findRow(cmd *cobra.Command, args []string, find func([]relation.Ta
 // selectRow returns the part that has a row, and the cells that it must have, by column.
 func selectRow(t *relation.Table, object string, conditions []string) (part relation.Part, wanted map[int]relation.Value, err error) {
 	part, wanted = relation.Part{Table: *t, Objects: relation.Objects{Names: []string{object}}}, make(map[int]relation.Value)
-	parser := tabular.Parser{Zone: time.UTC, Decimal: '.'} // as fleetctl sql prints values
+	parser := tabular.Parser{Zone: time.UTC, Decimal: '.', Unit: time.Nanosecond} // as fleetctl sql prints values
 	for _, pair := range conditions {
 		name, text, isPair := strings.Cut(pair, "=")
 		i := dataimport.Column(t, name)

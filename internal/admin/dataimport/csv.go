@@ -37,7 +37,6 @@ func (r *reader) readCSV(in io.Reader, head []byte, marked bool) {
 		return
 	}
 	records := r.records(in, separator)
-	r.separated = true
 	r.Parser.Points = separator != ';' || r.Format == CopyText
 	h := r.readHeading(records, separator, above)
 	if h == nil {

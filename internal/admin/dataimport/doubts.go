@@ -24,21 +24,17 @@ func (f *Findings) Warnings() []*Problem {
 	return all
 }
 
-// doubtUnit notes a number that was read as nanoseconds. That is how Go writes a duration in JSON and in SQLite, so
-// there a second or more settles the unit of its column. CSV has no such convention.
+// doubtUnit notes the first number of a column that was read as nanoseconds.
 func (r *reader) doubtUnit(d time.Duration) {
-	c, found := &r.table.Columns[r.column], r.Findings
+	name, found := r.table.Columns[r.column].Name, r.Findings
+	if found.units[name] != nil {
+		return
+	}
 	if found.units == nil {
 		found.units = make(map[string]*Problem)
 	}
-	inCSV := r.separated && c.Type == relation.Duration
-	switch _, seen := found.units[c.Name]; {
-	case !inCSV && d.Abs() >= time.Second:
-		found.units[c.Name] = nil
-	case !seen:
-		message := fmt.Sprintf("%d is read as nanoseconds, which is %v: %s", d, d, tabular.ChooseUnit)
-		found.units[c.Name] = &Problem{Line: r.row.Line, Column: c.Name, Message: message}
-	}
+	message := fmt.Sprintf("%d is read as nanoseconds, which is %v: %s", d, d, tabular.ChooseUnit)
+	found.units[name] = &Problem{Line: r.row.Line, Column: name, Message: message}
 }
 
 func hasOuterSpace(f tabular.Field) bool { return len(bytes.TrimSpace(f.Text)) < len(f.Text) }

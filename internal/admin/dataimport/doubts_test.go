@@ -65,6 +65,8 @@ func TestJSONLinesThatCopyHasWritten(t *testing.T) {
 
 func TestDurationsWithoutAUnit(t *testing.T) {
 	seconds := Options{Parser: tabular.Parser{Unit: time.Second}}
+	export := Options{Parser: tabular.Parser{Exported: true}}
+	exportInSeconds := Options{Parser: tabular.Parser{Exported: true, Unit: time.Second}}
 	checkReadings(t, []reading{
 		{"id,took\n1,5400.000000\n", Options{}, "--duration-unit", ""},
 		{`{"took":5400.000000}`, Options{}, "--duration-unit", ""},
@@ -72,7 +74,16 @@ func TestDurationsWithoutAUnit(t *testing.T) {
 		{"id,took\n1,5400000000\n", Options{}, "5.4s", "--duration-unit"},
 		{"id,took\n1,0\n2,1s\n", Options{}, "0s", ""},
 		{`{"took":5400}`, Options{}, "5.4µs", "--duration-unit"},
-		{`{"took":5400}` + "\n" + `{"took":2000000000}` + "\n" + `{"took":7}`, Options{}, "5.4µs", ""},
+		{`{"took":60000}` + "\n" + `{"took":2592000000}`, Options{}, "60µs", "line 1, column took"},
+		{`{"took":5400000000}`, Options{}, "5.4s", "--duration-unit"},
+		{`{"took":0.30000000000000004}`, seconds, "300ms", ""},
+		{`{"took":-0.29999999999999993}`, seconds, "-300ms", ""},
+		{`{"took":5400}`, export, "5.4µs", ""},
+		{`{"took":5400.000000}`, export, "--duration-unit", ""},
+		{"id,took\n1,90\n", export, "90ns", "--duration-unit"},
+		{"id,took\n1,5400.000000\n", export, "--duration-unit", ""},
+		{"id,took\n1,90\n", exportInSeconds, "1m30s", ""},
+		{`{"took":2000000000}`, exportInSeconds, "leave out --duration-unit", ""},
 		{"id,took\n1,5400.000000\n", seconds, "1h30m0s", ""},
 		{`{"took":0.25}`, seconds, "250ms", ""},
 	})

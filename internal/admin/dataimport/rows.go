@@ -50,7 +50,7 @@ type Findings struct {
 	Doubt *Problem
 
 	spaces *Problem            // about the first text that has kept spaces at its ends
-	units  map[string]*Problem // by column, about its first duration without a unit; nil if those are nanoseconds
+	units  map[string]*Problem // by column, about its first duration without a unit
 }
 
 // A Row is one of a file.
@@ -106,8 +106,7 @@ type reader struct {
 	yield  func(*Row, error) bool
 	ended  bool // yield wants no more
 
-	column    int  // of the table, whose field is being parsed
-	separated bool // the file is CSV, or has the text format
+	column int // of the table, whose field is being parsed
 }
 
 func newReader(t *relation.Table, o Options, yield func(*Row, error) bool) *reader {

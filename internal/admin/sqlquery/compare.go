@@ -207,7 +207,7 @@ var (
 )
 
 // literals reads them as an import reads fields. A time without a zone is in UTC, like those in the columns.
-var literals = tabular.Parser{Zone: time.UTC, Points: true}
+var literals = tabular.Parser{Zone: time.UTC, Points: true, Unit: time.Nanosecond}
 
 // convert returns the literal to compare with an operand instead, or what the user should do. Both are empty if the literal is right as it is.
 func convert(literal token, o typedOperand) (converted, remedy string) {

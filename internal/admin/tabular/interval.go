@@ -72,7 +72,11 @@ func (p *Parser) plainDuration(text string) (v relation.Value, is bool, err erro
 	}
 	n, _ := new(big.Rat).SetString(plain) // the pattern has matched it
 	if p.Unit != 0 {
-		v, err = nanoseconds(n.Mul(n, big.NewRat(int64(p.Unit), 1)))
+		n.Mul(n, big.NewRat(int64(p.Unit), 1))
+		if p.Unit > time.Nanosecond { // a real such as 0.30000000000000004 has more digits than it means
+			n.SetString(n.FloatString(0))
+		}
+		v, err = nanoseconds(n)
 		return v, true, err
 	}
 	// Programs that keep all numbers as reals write whole nanoseconds with decimals too, but those are large.

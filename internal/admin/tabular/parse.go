@@ -25,6 +25,8 @@ type Parser struct {
 	Points bool
 	// Unit is that of durations that are plain numbers. If it is 0, they are nanoseconds.
 	Unit time.Duration
+	// Exported says that fleetctl export has written the file, so that a duration in JSON or SQLite is in nanoseconds.
+	Exported bool
 	// OnNoUnit, if it is not nil, gets each duration other than 0 that was read as nanoseconds because Unit is 0.
 	OnNoUnit func(time.Duration)
 }
@@ -110,7 +112,15 @@ func (p *Parser) JSON(t relation.Type, value []byte) (relation.Value, error) {
 	case first == '{', first == '[':
 		return relation.Value{}, fmt.Errorf("%.40s does not fit a column of type %s", value, t)
 	}
-	return (&Parser{Decimal: '.', Unit: p.Unit, OnNoUnit: p.OnNoUnit}).Text(t, value)
+	number := Parser{Decimal: '.', Unit: p.Unit, OnNoUnit: p.OnNoUnit}
+	if p.Exported && t == relation.Duration {
+		if p.Unit > time.Nanosecond && string(value) != "0" {
+			return relation.Value{}, fmt.Errorf("%.40s is in nanoseconds if the export has written it: "+
+				"leave out --duration-unit, and write your own durations with a unit, such as 90s", value)
+		}
+		number.OnNoUnit = nil
+	}
+	return number.Text(t, value)
 }
 
 // quotedBlob is how a blob begins in JSON.
@@ -277,8 +287,17 @@ func arrayAsJSON(array []byte) (text []byte) {
 		case part[0] == '"':
 			text = relation.AppendQuoted(text, arrayEscape.ReplaceAll(part[1:len(part)-1], []byte("$1")))
 		default:
-			text = relation.AppendQuoted(text, arrayEscape.ReplaceAll(part, []byte("$1")))
+			text = relation.AppendQuoted(text, arrayEscape.ReplaceAllFunc(part, unescapeDelimiter))
 		}
 	}
 	return text
+}
+
+// unescapeDelimiter reads an escape in an element without quotes. PostgreSQL never writes one there, so a backslash
+// stays text, as in a Windows path, unless it protects a delimiter.
+func unescapeDelimiter(escape []byte) []byte {
+	if bytes.ContainsAny(escape, `{},"`) {
+		return escape[1:]
+	}
+	return escape
 }
