@@ -28,6 +28,13 @@ func (y *stay) readBody(r *http.Request, limit int) ([]byte, error) {
 	if r.ContentLength > int64(limit) {
 		return nil, tooLarge(limit)
 	}
+	if isHTTP2(r) { // the request has no place yet, and the limit of connections does not limit streams
+		waiting := stay{server: y.server, user: y.user, bytes: y.bytes.Empty()}
+		defer waiting.bytes.Release()
+		if !waiting.grow(streamBytes + min(headBytes(r), smallBytes) + smallBytes) {
+			return nil, NewError(KindOverloaded, "", errNoMemory)
+		}
+	}
 	var body []byte
 	err := errNoMemory
 	if r.ContentLength <= smallBytes || y.hasRoom(r.ContentLength) { // else it would be collected only to be dropped

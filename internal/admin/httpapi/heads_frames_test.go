@@ -230,21 +230,21 @@ func TestOneConnectionOfHTTP2CarriesARequestBeside250ThatWait(t *testing.T) {
 	}
 }
 
-func TestStreamsOfHTTP2CountWhileTheyWaitForTheirBodies(t *testing.T) {
+func TestStreamsOfHTTP2ThatWaitForTheirBodiesUseTheirGroupsShare(t *testing.T) {
 	integration.Only(t)
 	r := newFrameRig(t, false)
-	var all []net.Conn
-	for i := range 14 { // about 150 MiB, in heads that are too short to count as request memory
-		all = append(all, r.dial())
+	slow := r.dial()
+	r.send(slow, frame(headersFrame, endHeaders, 1, r.head("slow", 0)))
+	var last net.Conn
+	for i := range 20 { // about 225 MiB, in heads that are too short to count by themselves
+		last = r.dial()
 		for stream := uint32(1); stream < 2*250; stream += 2 {
-			r.send(all[i], frame(headersFrame, endHeaders, stream, r.head("g", 100)))
+			r.send(last, frame(headersFrame, endHeaders, stream, r.head("g", 100)))
 		}
-		r.occupy(all[i], 2*250+1, fmt.Sprint("g", i))
+		r.occupy(last, 2*250+1, fmt.Sprint("g", i))
 	}
-	if pingOver(all[0]) == nil {
-		t.Error("the oldest connection is still open")
-	}
-	if err := pingOver(all[len(all)-1]); err != nil {
-		t.Errorf("more connections were closed than the limit requires: %v", err)
-	}
+	r.must(awaitFrame(last, headersFrame, 0)) // only a rejection can come before the body
+	r.must(pingOver(slow))
+	r.send(slow, frame(dataFrame, endStream, 1, []byte("1")))
+	<-r.node.began
 }

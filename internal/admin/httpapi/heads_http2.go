@@ -45,20 +45,6 @@ func streamOf(r *http.Request) *meteredStream {
 	return s
 }
 
-// accept moves the head to the pool of accepted requests, where strangers cannot push it out. It adds the part of the
-// body that no stay counts. s may be nil.
-func (s *meteredStream) accept() {
-	if s == nil {
-		return
-	}
-	s.conn.update(func() {
-		s.markAccepted()
-		if !s.ended {
-			s.hold(s.size + smallBytes)
-		}
-	})
-}
-
 // count says whether the head counts here, and not for a stay. s may be nil.
 func (s *meteredStream) count(here bool) {
 	if s == nil {

@@ -38,14 +38,12 @@ func (y *stay) begin(p *path, method string, r *http.Request) (err error) {
 		return NewError(KindOverloaded, "", errNoMemory)
 	}
 	meterFor(r).admitted()
-	// A stream counts until its body has arrived, since nothing else limits the streams that wait for one.
-	streamOf(r).accept()
+	streamOf(r).count(false)
 	if r.Body != nil && r.Body != http.NoBody && !p.streams { // first: a caller that does not send it must not take a place
 		if y.body, err = y.readBody(r, bodyLimit(method+" "+p.pattern)); err != nil {
 			return err
 		}
 	}
-	streamOf(r).count(false)
 	if p.operates && !p.streams {
 		if err := s.pace(callerOf(r), r.PathValue("name"), false); err != nil {
 			return err
