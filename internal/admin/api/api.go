@@ -34,10 +34,10 @@ const (
 	ScrubProgress Of[view.Scrub]          = "GET /v1/nodes/{node}/scrub"
 	EraseProgress Of[view.Erase]          = "GET /v1/erase"
 	GossipMembers Of[[]view.GossipMember] = "GET /v1/gossip/members"
-	ListGroups    Of[[]view.Group]        = "GET /v1/groups?prefix&type&node&used&after&limit&load&by"
+	ListGroups    Of[[]view.Group]        = "GET /v1/groups?prefix&type&node&used&after&limit&load&by&no_shards"
 	GroupStatus   Of[view.GroupStatus]    = "GET /v1/groups/{name}"
 	Explain       Of[view.Explanation]    = "GET /v1/groups/{name}/explain"
-	Top           Of[view.Top]            = "GET /v1/top?by&limit"
+	Top           Of[view.Top]            = "GET /v1/top?by&limit&no_shards"
 	Effects       Of[view.Effects]        = "GET /v1/effects?group&type&action&id&limit"
 	Messages      Of[view.Messages]       = "GET /v1/messages?group&limit"
 	History       Of[[]view.Event]        = "GET /v1/history?group&limit"
@@ -65,6 +65,7 @@ type About struct {
 	Used          bool        // leave out groups that nobody has used yet
 	Names         bool        `msgpack:",omitempty"` // list only names, from a catalog that is up to date
 	Load          bool        `msgpack:",omitempty"` // list groups with their size and load
+	NoShards      bool        `msgpack:",omitempty"` // leave out the shards of global indexes; release 6 ignores it
 	By            string      // what the busiest groups have most of: load (or empty), size, timers
 	Limit         int         // 0: no limit, or that of the question
 	WhatIf        view.WhatIf // the body of a POST

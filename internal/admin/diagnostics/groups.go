@@ -14,7 +14,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/statejson"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -242,10 +241,8 @@ func pageOf(c *catalog.Machine, about api.About, on ident.NodeID) (out []*catalo
 }
 
 func addMatching(out []*catalog.Group, g *catalog.Group, about api.About, on ident.NodeID) []*catalog.Group {
-	if about.Names && about.Type == "" && g.Type == globalindex.ShardType { // programs go through these names as their own
-		return out
-	}
-	if f := (loadFilter{Type: about.Type, On: on}); f.selects(g) {
+	noShards := about.NoShards || about.Names && about.Type == "" // programs go through these names as their own
+	if f := (loadFilter{Type: about.Type, On: on, NoShards: noShards}); f.selects(g) {
 		return append(out, g)
 	}
 	return out

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -19,6 +20,7 @@ type loadFilter struct {
 	Groups       []ident.GroupID
 	Prefix, Type string
 	On           ident.NodeID
+	NoShards     bool `msgpack:",omitempty"`
 }
 
 func (f *loadFilter) matches(c catalog.View, id ident.GroupID) bool {
@@ -28,6 +30,9 @@ func (f *loadFilter) matches(c catalog.View, id ident.GroupID) bool {
 
 func (f *loadFilter) selects(g *catalog.Group) bool {
 	if g.Lingers() || !strings.HasPrefix(g.Name, f.Prefix) || f.Type != "" && g.Type != f.Type {
+		return false
+	}
+	if f.NoShards && g.Type == globalindex.ShardType {
 		return false
 	}
 	_, member := catalog.MemberOn(g.Configured(), f.On)
@@ -74,7 +79,8 @@ func (in *Inspector) pageWithLoads(ctx context.Context, c *catalog.Machine, abou
 	if about.After != "" {
 		return nil, nil, fmt.Errorf("%w: a list that is sorted by %s has only one page: raise the limit instead of giving after", group.ErrInvalidArgument, about.By)
 	}
-	r := Busiest{Order: traffic.LoadOrder(about.By), Limit: listLimit(about.Limit), List: &loadFilter{Prefix: about.Prefix, Type: about.Type, On: on}}
+	filter := &loadFilter{Prefix: about.Prefix, Type: about.Type, On: on, NoShards: about.NoShards}
+	r := Busiest{Order: traffic.LoadOrder(about.By), Limit: listLimit(about.Limit), List: filter}
 	var most traffic.Busiest
 	loads, filtered := in.askLoads(ctx, r, func(g traffic.GroupLoad) {
 		if r.List.matches(c, g.Group) { // release 5 does not filter

@@ -32,6 +32,8 @@ type Busiest struct {
 	Limit int
 	// List is for lists of groups, see loadsHere. Release 5 ignores it.
 	List *loadFilter `msgpack:",omitempty"`
+	// NoShards leaves out the shards of global indexes. Release 6 ignores it.
+	NoShards bool `msgpack:",omitempty"`
 }
 
 // Busy is the load of one node.
@@ -50,7 +52,7 @@ func (in *Inspector) BusiestHere(r Busiest) Busy {
 		return Busy{Groups: in.loadsHere(r), Filtered: true}
 	}
 	limit := listLimit(r.Limit)
-	led := in.Reports.Busiest(r.Order, limit, in.listsGroup)
+	led := in.Reports.Busiest(r.Order, limit, func(id ident.GroupID) bool { return in.listsGroup(id, r.NoShards) })
 	b := Busy{Total: led.Total, Groups: led.Groups, Slow: in.Reports.SlowestCalls(limit)}
 	for _, c := range in.Refusals.Most(in.Exec.Now(), math.MaxInt) {
 		b.Refused = append(b.Refused, view.Refused{Group: c.Group, Token: c.Token, Node: in.name(), Reason: string(c.Reason), Calls: c.Count})
@@ -63,13 +65,13 @@ func (in *Inspector) BusiestHere(r Busiest) Busy {
 }
 
 // listsGroup reports whether users know a group by its name. One that has ended may keep its members for a while.
-func (in *Inspector) listsGroup(id ident.GroupID) bool {
+func (in *Inspector) listsGroup(id ident.GroupID, noShards bool) bool {
 	c := in.Catalog.View()
 	if c == nil {
 		return true
 	}
-	g, ok := c.GroupByID(id)
-	return ok && !g.Lingers()
+	f := loadFilter{NoShards: noShards}
+	return f.matches(c, id)
 }
 
 // ofAllTokens cuts a list of refusals, the most frequent first, to a limit. Tokens take turns, so one that is refused in many groups hides no other.
@@ -87,7 +89,7 @@ func ofAllTokens(sorted []view.Refused, limit int) (kept []view.Refused) {
 }
 
 func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about api.About) (view.Top, error) {
-	r := Busiest{Order: traffic.LoadOrder(about.By), Limit: listLimit(about.Limit)}
+	r := Busiest{Order: traffic.LoadOrder(about.By), Limit: listLimit(about.Limit), NoShards: about.NoShards}
 	leaders := make(map[ident.GroupID]ident.NodeID)
 	var all traffic.Busiest
 	var refused []view.Refused

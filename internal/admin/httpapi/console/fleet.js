@@ -2,7 +2,7 @@
 
 import { h } from './dom.js';
 import { busiest, conflicts, dot, events, fewMoves, isUrgent, panel, problems, quiet, refused, slow, table, tag } from './parts.js';
-import { isShard, rankedRoom, shardType, withoutShards } from './shards.js';
+import { anyShard, hasShards, leftOut, shardType } from './shards.js';
 import { count, number, percent, rate, span } from './words.js';
 import { isLarge, zones } from './zones.js';
 
@@ -10,18 +10,17 @@ const orders = { load: 'load', size: 'size', timers: 'timers' };
 
 const order = (page) => orders[page.query.get('by')] ?? 'load';
 
-const topRows = 10;
-
-export const questions = (page) => [`/v1/top?by=${order(page)}&limit=${topRows + rankedRoom}`, '/v1/balance', '/v1/balance/moves?limit=5', '/v1/history?limit=12'];
+export const questions = (page) => [`/v1/top?by=${order(page)}&limit=10&no_shards=true`,
+  '/v1/balance', '/v1/balance/moves?limit=5', '/v1/history?limit=12', anyShard];
 
 export function show(page, answer) {
   const status = answer('/v1/status')?.answer;
   if (!status) return panel('Fleet', answer('/v1/status'), () => []);
   if (status.joining) return joining(status);
-  const [longTop, balance, moving, history] = questions(page).map(answer);
-  const top = longTop?.answer ? { answer: firstOf(longTop.answer) } : longTop;
+  const [top, balance, moving, history] = questions(page).map(answer);
+  const shards = hasShards(answer) && leftOut(`#/groups?type=${shardType}&by=${order(page) === 'size' ? 'size' : 'load'}`);
   return [
-    summary(status, balance?.answer, longTop?.answer),
+    summary(status, balance?.answer, top?.answer),
     isLarge(status) && zones(status), // short enough to come first, and it explains many problems at once
     status.problems.length > 0 && problems(status.problems),
     top?.answer?.refused?.length > 0 && panel('Refused', top, refused, h('span', { class: 'quiet' }, 'in the last minute')),
@@ -30,25 +29,13 @@ export function show(page, answer) {
     top?.answer?.slow?.length > 0 && panel('Slow operations', top, slow, h('span', { class: 'quiet' }, 'in the last 2 minutes')),
     top?.answer?.conflicts?.length > 0 && panel('Transaction conflicts', top, conflicts, h('span', { class: 'quiet' }, 'in the last minute')),
     h('div', { class: 'columns' },
-      panel('Busiest groups', top, (t) => [busiest(t), t.skipped && leftOut(page)], h('div', { class: 'choice' }, Object.keys(orders).map((by) =>
+      panel('Busiest groups', top, (t) => [busiest(t), shards], h('div', { class: 'choice' }, Object.keys(orders).map((by) =>
         h('a', { href: `#/?by=${by}`, 'aria-current': by === order(page) && 'true' }, by)))),
       h('div', {},
         balance?.answer && balance.answer.state !== 'balanced' && panel('Moves', moving, (list) => [movesLeft(balance.answer), list.length > 0 && fewMoves(list)], h('a', { href: '#/moves' }, 'all')),
         panel('Events', history, events, h('a', { href: '#/events' }, 'more')))),
   ];
 }
-
-// firstOf cuts the lists in the answer to /v1/top, and says whether shards were among the first groups.
-function firstOf(top) {
-  const first = (list = []) => list.slice(0, topRows);
-  return {
-    groups: first(withoutShards(top.groups)), skipped: first(top.groups).some(isShard),
-    refused: first(top.refused), slow: first(top.slow), conflicts: first(top.conflicts),
-  };
-}
-
-const leftOut = (page) => quiet('The shards of global indexes are left out. ',
-  h('a', { href: `#/groups?type=${shardType}&by=${order(page) === 'size' ? 'size' : 'load'}` }, 'List the shards'));
 
 function joining(status) {
   return [h('section', { class: 'summary' }, h('h1', {}, dot('warn'), `Node ${status.node} has not joined a fleet yet`)), problems(status.problems)];

@@ -3,7 +3,7 @@
 import { movesLeft } from './fleet.js';
 import { h } from './dom.js';
 import { command, events, groupLink, leader, moves, panel, quiet, table, tag } from './parts.js';
-import { afterShards, isShard, rankedRoom, shardType, skipShards, withoutShards } from './shards.js';
+import { anyShard, hasShards, leftOut, shardType } from './shards.js';
 import { bytes, count, number, percent, rate, words } from './words.js';
 
 const pageSize = 50;
@@ -25,36 +25,26 @@ function hidesShards(page) {
   return !page.query.get('type') && shardType.startsWith(prefix) && !prefix.includes('.');
 }
 
-// listed returns the answer with the groups of the page. If shards were left out, it has skipped.
-function listed(page, answer) {
-  const [first, rest] = groups.questions(page).map(answer);
-  if (!hidesShards(page) || !first?.answer) return first;
-  if (!orderOf(page)) return skipShards(first, rest);
-  return { answer: withoutShards(first.answer).slice(0, pageSize), skipped: first.answer.some(isShard) };
-}
-
 export const groups = {
   questions: (page) => {
-    const ranked = pageSize + (hidesShards(page) ? rankedRoom : 0);
-    const query = new URLSearchParams(orderOf(page) ? { limit: ranked, by: orderOf(page) } : { limit: pageSize + 1, load: true });
+    const query = new URLSearchParams(orderOf(page) ? { limit: pageSize, by: orderOf(page) } : { limit: pageSize + 1, load: true });
     for (const name of ['prefix', 'type', 'node', ...(orderOf(page) ? [] : ['after'])]) if (page.query.get(name)) query.set(name, page.query.get(name));
-    const first = `/v1/groups?${query}`;
-    query.set('after', afterShards);
-    return hidesShards(page) && !orderOf(page) ? [first, `/v1/groups?${query}`] : [first];
+    return hidesShards(page) ? [`/v1/groups?${query}&no_shards=true`, anyShard] : [`/v1/groups?${query}`];
   },
   show: (page, answer) => {
     const filters = [['prefix', 'begins with'], ['type', 'type'], ['node', 'on node']].filter(([name]) => page.query.get(name));
     const all = answer('/v1/status')?.answer?.groups;
-    const found = listed(page, answer);
+    const found = answer(groups.questions(page)[0]);
+    const skipped = hidesShards(page) && hasShards(answer);
     return panel('Groups', found, (list) => [
       list.length === 0 ? quiet('No group matches.') : groupTable(list.slice(0, pageSize), page),
       orderOf(page) && quiet(`This list has at most ${pageSize} groups, and none ${orderOf(page) === 'load' ? 'that is idle or ' : ''}whose leader does not answer. `,
         h('a', { href: link(page, { by: '' }) }, 'List all by name')),
-      found.skipped && quiet('The shards of global indexes are left out. ', h('a', { href: link(page, { type: shardType }) }, 'List the shards')),
+      skipped && leftOut(link(page, { type: shardType })),
       h('div', { class: 'pager' },
         page.query.get('after') && h('a', { href: link(page, {}) }, 'First page'),
         list.length > pageSize && h('a', { href: link(page, { after: list[pageSize - 1].name }), rel: 'next' }, 'Next page')),
-    ], h('div', { class: 'filters' }, filters.length === 0 && all != null && h('span', { class: 'quiet' }, `${count(all, 'group')}${found?.skipped ? ' including shards' : ''}, ${orders[orderOf(page)] ?? 'by name'}`),
+    ], h('div', { class: 'filters' }, filters.length === 0 && all != null && h('span', { class: 'quiet' }, `${count(all, 'group')}${skipped ? ' including shards' : ''}, ${orders[orderOf(page)] ?? 'by name'}`),
       filters.map(([name, text]) => h('a', { class: 'filter', href: link(page, { [name]: '' }), title: 'Remove this filter' }, `${text} `, h('strong', {}, page.query.get(name)), ' ✕'))));
   },
 };

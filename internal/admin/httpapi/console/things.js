@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { inside } from './inside.js';
 import { groupTable } from './lists.js';
 import { command, dot, events, facts, groupLink, isUrgent, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
-import { afterShards, skipShards } from './shards.js';
+import { anyShard, hasShards } from './shards.js';
 import { bytes, clock, count, number, operand, progress, rate, since } from './words.js';
 import { nodeState } from './zones.js';
 
@@ -121,15 +121,14 @@ const undrain = (n) => command(`fleetctl node undrain ${operand(n.name)}`, {
 
 const groupsShown = 20;
 
-const groupsOn = (name, after) => `/v1/groups?${new URLSearchParams({ node: name, limit: groupsShown, load: true, after })}`;
+const groupsOn = (name) => `/v1/groups?${new URLSearchParams({ node: name, limit: groupsShown, load: true, no_shards: true })}`;
 
 export const node = {
   questions: (page) => [`/v1/nodes/${segment(page.thing)}/check`, `/v1/nodes/${segment(page.thing)}/drain`, '/v1/balance/skew',
-    groupsOn(page.thing, ''), groupsOn(page.thing, afterShards)],
+    groupsOn(page.thing), anyShard],
   show: (page, answer) => {
     const status = answer('/v1/status');
-    const [check, drain, skew, ...lists] = node.questions(page).map(answer);
-    const groups = skipShards(...lists);
+    const [check, drain, skew, groups] = node.questions(page).map(answer);
     if (!status?.answer) return panel('Node', status, () => []);
     const n = status.answer.nodes.find((one) => one.name === page.thing || one.id === page.thing);
     if (!n) return quiet(`The fleet has no node ${page.thing}.`);
@@ -156,8 +155,8 @@ export const node = {
       ], n.state === 'active' ? command(`fleetctl node drain ${operand(n.name)}`, {
         text: 'Drain', path: `nodes/${inPath(n)}/drain`, question: `Move all members away from node ${n.name}, so that it can be stopped?`,
       }) : n.state === 'inactive' && undrain(n)),
-      panel('Its groups', groups, (list) => (list.length === 0 ? quiet(groups.skipped ? 'It has only shards of global indexes.' : 'It has no members.')
-        : groupTable(list.slice(0, groupsShown))), h('a', { href: `#/groups?node=${encodeURIComponent(n.name)}` }, 'all')),
+      panel('Its groups', groups, (list) => (list.length === 0 ? quiet(hasShards(answer) ? 'It has no members, apart from any shards of global indexes.' : 'It has no members.')
+        : groupTable(list)), h('a', { href: `#/groups?node=${encodeURIComponent(n.name)}` }, 'all')),
     ];
   },
 };
