@@ -134,7 +134,7 @@ var followed = group.Query0WithMeta(users, "followed", func(m group.Meta, _ *Use
 // noteRecent remembers an article for a minute, so that the user's lists can include it on any node, even if their index lags.
 var noteRecent = group.CommandWithMeta(users, "noteRecent", func(m group.Meta, u *User, article string) (none group.None, err error) {
 	u.Recent = append(u.Recent[max(0, len(u.Recent)-15):], article)
-	return none, forgetRecent.Schedule(m, "", m.Time.Add(time.Minute), none)
+	return none, forgetRecent.Schedule(m, "", m.Now().Add(time.Minute), none)
 })
 
 var forgetRecent = group.Command(users, "forgetRecent", func(u *User, none group.None) (group.None, error) {

@@ -35,7 +35,7 @@ var set = group.CommandWithMeta(schedules, "set", func(m group.Meta, s *Schedule
 		return group.None{}, nil
 	}
 	s.Every[j.Name] = j.Every
-	return group.None{}, run.Schedule(m, j.Name, m.Time.Add(j.Every), j.Name)
+	return group.None{}, run.Schedule(m, j.Name, m.Now().Add(j.Every), j.Name)
 })
 
 // enqueue calls another group, which a command must not do itself.
@@ -49,7 +49,7 @@ var run *group.Operation[Schedule, string, group.None]
 
 func init() {
 	run = group.CommandWithMeta(schedules, "run", func(m group.Meta, s *Schedule, job string) (group.None, error) {
-		if err := run.Schedule(m, job, m.Time.Add(s.Every[job]), job); err != nil {
+		if err := run.Schedule(m, job, m.Now().Add(s.Every[job]), job); err != nil {
 			return group.None{}, err
 		}
 		return group.None{}, enqueue.Do(m, fmt.Sprint(job, " at ", m.Time), job)

@@ -64,7 +64,8 @@ func handler(node *fleet.Node) http.Handler {
 	for path, command := range map[string]*group.Operation[Room, string, group.None]{"enter": enter, "leave": leave} {
 		mux.HandleFunc("POST /{room}/"+path, func(w http.ResponseWriter, r *http.Request) {
 			if _, err := command.Call(r.Context(), node, "room/"+r.PathValue("room"), r.FormValue("name")); err != nil {
-				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+				status, _ := group.HTTPStatus(err)
+				http.Error(w, err.Error(), status)
 			}
 		})
 	}

@@ -100,6 +100,7 @@ func frontEnd(c group.Caller) http.Handler {
 	})
 	handle(mux, "POST /buy", func(r *http.Request, key string, n int) (Order, error) {
 		o := Order{User: r.FormValue("user"), Item: r.FormValue("item"), Pieces: n, Cents: n * price, Open: true}
+		// The object whose name sorts first stores the key. That is always the order, whatever else a retry changes.
 		return o, group.TransactWithKey(r.Context(), c, key, pay.On("wallet/"+o.User, -o.Cents), take.On("stock/"+o.Item, -n), place.On("order/"+key, o))
 	})
 	handle(mux, "POST /ship", func(r *http.Request, key string, _ int) (Order, error) {

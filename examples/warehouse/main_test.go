@@ -56,6 +56,7 @@ func dumpAll(t *testing.T, c group.Caller, s size) map[int]contents {
 }
 
 func TestAConcurrentMixKeepsTheConsistencyConditions(t *testing.T) {
+	grouptest.RequireTx(t)
 	s := scaled(3, 0)
 	fleet := loaded(t, s)
 	terminals := make([]terminal, 6)
