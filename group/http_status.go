@@ -16,7 +16,8 @@ import "errors"
 //	504  the command may have been applied: retry it with the same idempotency key
 //
 // It differs from the API where a status alone would mislead. The API answers 422 for an operation's error, and says in
-// the body whether to retry. HTTPStatus returns 503 if such an error is temporary, and 500 if it needs a deploy.
+// the body whether to retry. HTTPStatus returns 503 if such an error is temporary, and 500 for [ErrPanicked],
+// [ErrStateMismatch] and [ErrCannotEncode], which are bugs of the program.
 func HTTPStatus(err error) (status int, known bool) {
 	call, called := errors.AsType[*CallError](err)
 	_, answered := errors.AsType[*MachineError](err)
