@@ -55,9 +55,9 @@ type backoff struct {
 }
 
 // limit returns a context that ends with the call. Lookups and pauses have timeouts of their own, which could otherwise
-// extend it. Such a context is costly, so a first attempt on a known route does without.
+// extend it. Such a context is costly, so a first attempt on a known route does without. b may be nil.
 func (b *backoff) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	if _, own := ctx.Deadline(); own || b.end.IsZero() {
+	if _, own := ctx.Deadline(); own || b == nil || b.end.IsZero() {
 		return ctx, func() {}
 	}
 	return scheduler.WithDeadline(ctx, b.exec, b.end)

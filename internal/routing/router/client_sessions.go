@@ -41,7 +41,7 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 			if o.Group != 0 && o.Group != route.Group {
 				return fmt.Errorf("group %s has been replaced: %w", o.Group, group.ErrInvalidArgument)
 			}
-			if err := r.checkType(ctx, q.Name, route, o.Type); err != nil {
+			if err := r.checkType(ctx, q.Name, route, o.Type, nil); err != nil {
 				return err
 			}
 			count, s.Group = r.Count(), route.Group

@@ -24,6 +24,10 @@ import (
 // directRetryTime is how long a direct transaction is retried while nothing is proposed. Then its caller asks the first group, which can abort it.
 const directRetryTime = time.Second
 
+// errUnknownID stands for ErrSessionExpired in the error of a call that has run out of time. That error would tell the
+// caller to give up the command's ID, although an earlier group of the name may still know it.
+var errUnknownID = errors.New("the group did not know the command's ID")
+
 func (r *Router) command(ctx context.Context, began time.Time, name string, body []byte, opts []group.CallOption, span tracing.Context) ([]byte, error) {
 	call := commandCall{router: r, name: name, span: span, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec, began: began}}
 	o := calloption.Resolve(opts)
@@ -161,7 +165,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 			return nil, fmt.Errorf("group %s has been replaced: %w", o.Group, rpc.ErrNobodyToAsk)
 		}
 		if err == nil && c.former == nil {
-			err = c.router.checkType(between, c.name, route, o.Type)
+			err = c.router.checkType(ctx, c.name, route, o.Type, &c.backoff)
 			if errors.Is(err, group.ErrWrongType) && o.OnDemand != nil && c.revives == 0 {
 				err = protocol.ErrDormant // it may just have ended, which the catalog does not know yet
 			}
@@ -209,7 +213,9 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				return nil, err
 			}
 		}
-		last = err
+		if last = err; errors.Is(err, group.ErrSessionExpired) {
+			last = errUnknownID
+		}
 		if c.router.Exec.Now().After(c.deadline) {
 			err = context.DeadlineExceeded
 		} else {

@@ -107,7 +107,7 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 	}
 	first := &calls[0]
 	route, err := first.route(ctx)
-	if err != nil || r.checkType(ctx, first.name, route, o.Type) != nil {
+	if err != nil || r.checkType(ctx, first.name, route, o.Type, &first.backoff) != nil {
 		return
 	}
 	deadline := first.backoff.attemptDeadline(first.deadline)

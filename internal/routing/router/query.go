@@ -57,7 +57,7 @@ func (r *Router) tryQuery(
 		var result []byte
 		route, err := r.findRoute(ctx, name, &avoid)
 		if err == nil {
-			err = cmp.Or(ctx.Err(), r.checkType(between, name, route, o.Type))
+			err = cmp.Or(ctx.Err(), r.checkType(ctx, name, route, o.Type, &avoid))
 		}
 		if err == nil && route.Group == 0 && o.AsOf != 0 {
 			return nil, history.ErrAbsent

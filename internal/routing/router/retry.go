@@ -155,12 +155,12 @@ func Retriable(err error) bool {
 	return false
 }
 
-// withLast returns err, unless the call's deadline has cut a lookup short. Then the previous round's error says more.
+// withLast adds the text of the previous round's error, if the call's deadline has cut a lookup short.
 func withLast(name string, err, last error) error {
 	if last == nil || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return fmt.Errorf("%w; last: %w", context.DeadlineExceeded, noLeader(name, last))
+	return fmt.Errorf("%w; last: %v", err, noLeader(name, last))
 }
 
 // noLeader returns ErrNoLeader if a node answered that the group has no leader, and otherwise err.

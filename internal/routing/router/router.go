@@ -99,10 +99,12 @@ type Router struct {
 
 // checkType refuses an operation of type want on a group of another type. The route may be that of an earlier group
 // with the same name, so checkType looks the name up again before it refuses.
-func (r *Router) checkType(ctx context.Context, name string, route cache.Route, want string) error {
+func (r *Router) checkType(ctx context.Context, name string, route cache.Route, want string, avoid *backoff) error {
 	if want == "" || want == route.Type {
 		return nil
 	}
+	ctx, cancel := avoid.limit(ctx)
+	defer cancel()
 	r.Table.Drop(name, route)
 	now, err := r.LocateNow(ctx, name)
 	if err != nil || now.Type == want {

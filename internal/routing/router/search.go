@@ -28,7 +28,7 @@ func (s *Search) Route(ctx context.Context) (cache.Route, error) {
 	if err != nil {
 		return route, err
 	}
-	return route, s.router.checkType(ctx, s.name, route, s.typeName)
+	return route, s.router.checkType(ctx, s.name, route, s.typeName, nil)
 }
 
 // Failed learns from an attempt that has failed, and returns its error. That is retriable if the route led to a group that lingers beside its successor.

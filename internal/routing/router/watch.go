@@ -191,7 +191,7 @@ func (w *watcher) askNext(ctx context.Context) (first watch.Answer, err error) {
 		find = func(ctx context.Context, name string, avoid *backoff) (cache.Route, error) {
 			route, err := w.usedRoute(ctx, name, avoid)
 			if errors.Is(err, group.ErrNoGroup) && route.Type != "" { // the group has no members yet, but it has a type
-				err = cmp.Or(w.checkType(ctx, name, route, w.options.Type), err)
+				err = cmp.Or(w.checkType(ctx, name, route, w.options.Type, nil), err)
 			}
 			return route, err
 		}
@@ -201,7 +201,7 @@ func (w *watcher) askNext(ctx context.Context) (first watch.Answer, err error) {
 			w.Table.Drop(w.name, route)
 			return errStaleRoute(w.name)
 		}
-		if err = w.checkType(ctx, w.name, route, w.options.Type); err != nil {
+		if err = w.checkType(ctx, w.name, route, w.options.Type, nil); err != nil {
 			return err
 		}
 		first, err = w.poll(ctx, route, w.query, watch.Known{}, w.deadline(ctx))

@@ -18,6 +18,8 @@ func TestCallTimeoutEndsEveryCallWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	s := newSavings()
 	s.KeepHistory(time.Hour)
+	others := group.DefineObject("other", func() *int { return new(int) })
+	misplaced := group.Command0(others, "misplaced", func(*int) (int, error) { return 0, nil })
 	calls := map[string]func(ctx context.Context, n *fleet.Node, name string) error{
 		"query": func(ctx context.Context, n *fleet.Node, name string) error {
 			return errorOf(s.balance.Call(ctx, n, name))
@@ -33,6 +35,9 @@ func TestCallTimeoutEndsEveryCallWithoutAQuorum(t *testing.T) {
 		},
 		"command with a key": func(ctx context.Context, n *fleet.Node, name string) error {
 			return errorOf(s.credit.Call(ctx, n, name, 1, group.WithKey("key")))
+		},
+		"command of another type": func(ctx context.Context, n *fleet.Node, name string) error {
+			return errorOf(misplaced.Call(ctx, n, name))
 		},
 		"batch": func(ctx context.Context, n *fleet.Node, name string) error {
 			return s.topUp.CallAll(ctx, n, name, []int{1, 2, 3})[2].Err
@@ -51,7 +56,7 @@ func TestCallTimeoutEndsEveryCallWithoutAQuorum(t *testing.T) {
 	}
 	for _, timeout := range []time.Duration{time.Second, 3 * time.Second, 10 * time.Second} {
 		fleettest.Synctest(t, func(t *testing.T) {
-			config := fleet.Config{Types: []group.Type{s}, CallTimeout: timeout}
+			config := fleet.Config{Types: []group.Type{s, others}, CallTimeout: timeout}
 			ctx, f := t.Context(), fleettest.StartWith(t, config, config, config)
 			patient, cancel := context.WithTimeout(ctx, time.Minute)
 			defer cancel()
@@ -67,6 +72,9 @@ func TestCallTimeoutEndsEveryCallWithoutAQuorum(t *testing.T) {
 						err := call(ctx, f.Node(0), name)
 						if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took > timeout {
 							t.Errorf("%s of %q returns after %v, with a timeout of %v: %v", kind, name, took, timeout, err)
+						}
+						if group.OutcomeOf(err) == group.Final {
+							t.Errorf("%s of %q has a final outcome: %v", kind, name, err)
 						}
 					})
 				}
