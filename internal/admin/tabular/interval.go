@@ -73,8 +73,9 @@ func (p *Parser) plainDuration(text string) (v relation.Value, is bool, err erro
 	n, _ := new(big.Rat).SetString(plain) // the pattern has matched it
 	if p.Unit != 0 {
 		n.Mul(n, big.NewRat(int64(p.Unit), 1))
-		if p.Unit > time.Nanosecond { // a real such as 0.30000000000000004 has more digits than it means
-			n.SetString(n.FloatString(0))
+		// A real such as 0.30000000000000004 has more digits than it means. But no duration is rounded away.
+		if rounded, _ := new(big.Rat).SetString(n.FloatString(0)); p.Unit > time.Nanosecond && rounded.Sign() != 0 {
+			n = rounded
 		}
 		v, err = nanoseconds(n)
 		return v, true, err

@@ -272,10 +272,11 @@ func inZone(wall time.Time, zone *time.Location) (at time.Time, err error) {
 	return at, nil
 }
 
-var arrayPart = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"|[{},]|(?:\\.|[^{},"\s])(?:\s*(?:\\.|[^{},"\s]))*|"`)
+var arrayPart = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"|[{},]|[^{},"\s](?:[^{},"]*[^{},"\s])?|"`)
 var arrayEscape = regexp.MustCompile(`(?s)\\(.)`)
 
 // arrayAsJSON converts an array as PostgreSQL writes it, such as {go,"two words",NULL}. Its elements become strings.
+// PostgreSQL quotes every element with a backslash, so outside of quotes a backslash is text, as in a Windows path.
 func arrayAsJSON(array []byte) (text []byte) {
 	const maxParts = 2 << 20 // more than a row has room for. An array that is cut off is no JSON
 	for _, part := range arrayPart.FindAll(array, maxParts) {
@@ -287,17 +288,8 @@ func arrayAsJSON(array []byte) (text []byte) {
 		case part[0] == '"':
 			text = relation.AppendQuoted(text, arrayEscape.ReplaceAll(part[1:len(part)-1], []byte("$1")))
 		default:
-			text = relation.AppendQuoted(text, arrayEscape.ReplaceAllFunc(part, unescapeDelimiter))
+			text = relation.AppendQuoted(text, part)
 		}
 	}
 	return text
-}
-
-// unescapeDelimiter reads an escape in an element without quotes. PostgreSQL never writes one there, so a backslash
-// stays text, as in a Windows path, unless it protects a delimiter.
-func unescapeDelimiter(escape []byte) []byte {
-	if bytes.ContainsAny(escape, `{},"`) {
-		return escape[1:]
-	}
-	return escape
 }

@@ -36,7 +36,7 @@ func TestParse(t *testing.T) {
 		{local, at, "2026-10-25 02:30:00", "!twice"}, {local, at, "2026-03-29 02:30:00", "!does not exist"}, {local, at, "2026-02-30", "!that exists"},
 		{local, at, "infinity", "!not a time"}, {none, relation.Blob, `\x00fF`, `\x00ff`}, {none, relation.Blob, "AQ==", "!hexadecimal"},
 		{none, relation.List, `{go,"a \"b\", c",NULL,"NULL",two words}`, `["go","a \"b\", c",null,"NULL","two words"]`}, {none, relation.List, "{}", "[]"},
-		{none, relation.List, `{g\,h,\\a\\, c\"d e ,C:\temp}`, `["g,h","\\\\a\\\\","c\"d e","C:\\temp"]`},
+		{none, relation.List, `{\\a\b,C:\temp\,D:\}`, `["\\\\a\\b","C:\\temp\\","D:\\"]`},
 		{none, relation.List, "{{1},{2}}", `[["1"],["2"]]`}, {none, relation.List, `{"a}`, "!not JSON"}, {none, relation.Text, " 007 ", " 007 "},
 	} {
 		v, err := test.p.Text(test.t, []byte(test.text))
