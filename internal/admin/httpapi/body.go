@@ -28,6 +28,9 @@ func (y *stay) readBody(r *http.Request, limit int) ([]byte, error) {
 	if r.ContentLength > int64(limit) {
 		return nil, tooLarge(limit)
 	}
+	if isHTTP2(r) && r.ContentLength == 0 { // HTTP/2 has no http.NoBody
+		return nil, nil
+	}
 	if isHTTP2(r) { // the request has no place yet, and the limit of connections does not limit streams
 		waiting := stay{server: y.server, user: y.user, bytes: y.bytes.Empty()}
 		defer waiting.bytes.Release()

@@ -198,6 +198,8 @@ func TestStrangersDoNotPushOutAConnectionWithAcceptedRequests(t *testing.T) {
 	r.send(continued, frame(headersFrame, 0, 1, head[:9]), frame(continuationFrame, endHeaders, 1, head[9:]),
 		frame(dataFrame, endStream, 1, []byte("1")))
 	<-r.node.began
+	unread, err := askWithLongHeads(t, r.addr, frameToken, false) // its handlers have returned
+	r.must(err)
 	var strangers []net.Conn
 	for i := range 18 { // about 150 MiB of headers that are too long to be served
 		strangers = append(strangers, r.dial())
@@ -209,7 +211,7 @@ func TestStrangersDoNotPushOutAConnectionWithAcceptedRequests(t *testing.T) {
 	if pingOver(strangers[0]) == nil {
 		t.Error("the oldest stranger is still connected")
 	}
-	r.must(errors.Join(pingOver(trailers), pingOver(continued)))
+	r.must(errors.Join(pingOver(trailers), pingOver(continued), pingOver(unread)))
 }
 
 func TestOneConnectionOfHTTP2CarriesARequestBeside250ThatWait(t *testing.T) {

@@ -27,7 +27,7 @@ func meterStream(w http.ResponseWriter, r *http.Request) *http.Request {
 		return r
 	}
 	s := &meteredStream{headHolder: headHolder{conn: conn}, size: headBytes(r) + streamBytes}
-	s.count(true)
+	s.count()
 	ended := notifier.CloseNotify()
 	go func() { // it ends with the connection at the latest
 		<-ended
@@ -45,16 +45,26 @@ func streamOf(r *http.Request) *meteredStream {
 	return s
 }
 
-// count says whether the head counts here, and not for a stay. s may be nil.
-func (s *meteredStream) count(here bool) {
+// admitted is called when a stay counts the head. Whenever it counts here again, it is in the pool of accepted
+// requests, where strangers cannot push it out. s may be nil.
+func (s *meteredStream) admitted() {
 	if s == nil {
 		return
 	}
 	s.conn.update(func() {
-		if here && !s.ended {
+		s.hold(0)
+		s.markAccepted()
+	})
+}
+
+// count makes the head count here, because no stay does. s may be nil.
+func (s *meteredStream) count() {
+	if s == nil {
+		return
+	}
+	s.conn.update(func() {
+		if !s.ended {
 			s.hold(s.size)
-		} else {
-			s.hold(0)
 		}
 	})
 }

@@ -18,8 +18,8 @@ const MaxGroupsListed = 1000
 func Ask[T any](ctx context.Context, c *Client, q api.Of[T], about api.About) (v T, err error) {
 	route, names := parametersOf(string(q))
 	values := queryOf("by", about.By, "node", about.Node, "group", about.Group, "prefix", about.Prefix, "type", about.Type, "action", about.Action,
-		"id", about.Effect, "used", ifSet(about.Used), "load", ifSet(about.Load), "after", about.After, "limit", ifSet(max(about.Limit, 0)))
-	maps.Copy(values, queryOf("no_shards", ifSet(about.NoShards)))
+		"id", about.Effect, "used", ifSet(about.Used), "load", ifSet(about.Load), "no_shards", ifSet(about.NoShards),
+		"after", about.After, "limit", ifSet(max(about.Limit, 0)))
 	maps.DeleteFunc(values, func(name string, _ []string) bool { return !slices.Contains(names, name) })
 	r := request{route: route, thing: about.Node + about.Group, query: values}
 	if strings.HasPrefix(route, http.MethodPost) {

@@ -206,7 +206,7 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 	if !p.open {
 		y := &stay{server: s, user: quota.UserOf(r.Context(), r.PathValue("name")), watch: p.events}
 		defer y.end()
-		defer streamOf(r).count(true)
+		defer streamOf(r).count()
 		if err := y.begin(p, method, r); err != nil {
 			meterFor(r).refused(r)
 			return err

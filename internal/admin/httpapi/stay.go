@@ -38,7 +38,7 @@ func (y *stay) begin(p *path, method string, r *http.Request) (err error) {
 		return NewError(KindOverloaded, "", errNoMemory)
 	}
 	meterFor(r).admitted()
-	streamOf(r).count(false)
+	streamOf(r).admitted()
 	if r.Body != nil && r.Body != http.NoBody && !p.streams { // first: a caller that does not send it must not take a place
 		if y.body, err = y.readBody(r, bodyLimit(method+" "+p.pattern)); err != nil {
 			return err
