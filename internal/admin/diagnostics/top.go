@@ -90,6 +90,7 @@ func ofAllTokens(sorted []view.Refused, limit int) (kept []view.Refused) {
 
 func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about api.About) (view.Top, error) {
 	r := Busiest{Order: traffic.LoadOrder(about.By), Limit: listLimit(about.Limit), NoShards: about.NoShards}
+	shown := loadFilter{NoShards: r.NoShards}
 	leaders := make(map[ident.GroupID]ident.NodeID)
 	var all traffic.Busiest
 	var refused []view.Refused
@@ -108,7 +109,9 @@ func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about api.Abou
 		for _, g := range b.Groups {
 			if _, twice := leaders[g.Group]; !twice { // a former leader may not know yet that it is one
 				leaders[g.Group] = node
-				all.Add(g, r.Order, r.Limit)
+				if !r.NoShards || shown.matches(c, g.Group) { // release 6 does not filter
+					all.Add(g, r.Order, r.Limit)
+				}
 			}
 		}
 	})
