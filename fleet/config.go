@@ -191,7 +191,8 @@ type Config struct {
 	// the next build does not run these commands again. What is not saved by then stays in the log. Default 5 s; negative: no snapshots.
 	SnapshotOnClose time.Duration
 
-	// CallTimeout ends calls whose context has no deadline. Default 10 s.
+	// CallTimeout ends calls whose context has no deadline. Default 10 s. In [group.Atomically] it limits each call and
+	// the commit, but not the whole transaction, so give that context a deadline.
 	CallTimeout time.Duration
 	// OverloadDelay is about how long calls take while the fleet is overloaded. The node then keeps only as many calls under way as the fleet
 	// answers in that time, and at least 1024. It refuses others at once with [ErrOverloaded]. Default 250 ms; negative: it refuses none, and

@@ -76,6 +76,7 @@ type Config struct {
 	// system trusts the node's certificate.
 	TLS *tls.Config
 	// CallTimeout ends calls whose context has no deadline, and a watch without a first answer. Default 10 s.
+	// In [group.Atomically] it limits each call and the commit, but not the whole transaction.
 	CallTimeout time.Duration
 	// OverloadDelay is about how long calls take while the fleet is overloaded. The client then keeps only as many calls in flight as the fleet
 	// answers in that time, and at least 1,024. It refuses others at once with [group.ErrOverloaded], without sending them. Default 250 ms;

@@ -137,7 +137,7 @@ var parameters = map[string]string{
 	"load":  "true adds the size and load of each group",
 	"used":  "true leaves out groups that nobody has used yet",
 	"group": "name of a group; repeat it for more", "as": "new name of the only group",
-	"no_shards":     "true leaves out the shards of global indexes",
+	"no_shards":     "true leaves the shards of global indexes out of the list of groups",
 	"pause_effects": "true keeps the effects of the restored groups from running until they are resumed",
 	"keep_existing": "true leaves a group out if the fleet has one of its name",
 
