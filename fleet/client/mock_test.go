@@ -42,6 +42,7 @@ type mockNode struct {
 func withMocks(t *testing.T, test func(*testing.T, *mockNetwork)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Second) }) // http.Server may linger for 500 ms before it closes a connection
 		test(t, &mockNetwork{t: t, at: map[string]*mockNode{}, dials: map[string]int{}, digest: 1})
 	})
 }

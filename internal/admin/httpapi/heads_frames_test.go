@@ -198,7 +198,7 @@ func TestStrangersDoNotPushOutAConnectionWithAcceptedRequests(t *testing.T) {
 	r.send(continued, frame(headersFrame, 0, 1, head[:9]), frame(continuationFrame, endHeaders, 1, head[9:]),
 		frame(dataFrame, endStream, 1, []byte("1")))
 	<-r.node.began
-	unread, err := askWithLongHeads(t, r.addr, frameToken, false) // its handlers have returned
+	unread, err := askWithFields(t, r.addr, frameToken, 0, false) // its handlers have returned
 	r.must(err)
 	var strangers []net.Conn
 	for i := range 18 { // about 150 MiB of headers that are too long to be served

@@ -37,8 +37,9 @@ func awaitFrame(conn net.Conn, kind, flags byte) error {
 	}
 }
 
-// askWithLongHeads sends accepted requests on one connection, each with a head of about 220 KiB in memory, and takes their answers only if it reads.
-func askWithLongHeads(t *testing.T, addr, token string, reads bool) (net.Conn, error) {
+// askWithFields sends accepted requests on one connection, and takes their answers only if it reads. With 1,700 more
+// fields, a head has about 220 KiB in memory. Go 1.27 rejects more than 500 fields by itself.
+func askWithFields(t *testing.T, addr, token string, fields int, reads bool) (net.Conn, error) {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +54,7 @@ func askWithLongHeads(t *testing.T, addr, token string, reads bool) (net.Conn, e
 	}
 	head := bytes.Join([][]byte{
 		field(":method", "GET"), field(":scheme", "http"), field(":authority", addr), field(":path", "/v1/nodes"),
-		field("authorization", "Bearer "+token), bytes.Repeat(field("x", ""), 1700),
+		field("authorization", "Bearer "+token), bytes.Repeat(field("x", ""), fields),
 	}, nil)
 	_, err = conn.Write(append([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), frame(settingsFrame, 0, 0, settings)...))
 	for stream := uint32(1); stream < 60 && err == nil; stream += 2 {
@@ -80,14 +81,14 @@ func TestHeadsOfHTTP2CountUntilTheirAnswersAreTaken(t *testing.T) {
 		return errors.Join(err, awaitFrame(conn, pingFrame, 0))
 	}
 	for range 22 { // as many heads as below, which must be released
-		conn, err := askWithLongHeads(t, s.Addr(), token, true)
+		conn, err := askWithFields(t, s.Addr(), token, 1700, true)
 		if conn.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var unread []net.Conn
 	for range 22 { // 150 MiB
-		conn, err := askWithLongHeads(t, s.Addr(), token, false)
+		conn, err := askWithFields(t, s.Addr(), token, 1700, false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"reflect"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
@@ -17,6 +18,7 @@ func FuzzReader(f *testing.F) {
 	h := head(2)
 	h.Base = &backup.Base{ID: head(1).ID}
 	based := inOrder(f, h, states{"b": "2"}, backup.Entry{Group: small.groups()[0], Bytes: 1, Place: backup.InBase})
+	full, based = asStored(f, "full", full), asStored(f, "based", based)
 	seeds := fuzzseeds.Seeds{}
 	seeds.Bytes("full", full)
 	seeds.Bytes("based", based)
@@ -53,6 +55,19 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
+// asStored returns the stored seed if it is the same backup as made. Each version of Go may compress it differently.
+func asStored(f *testing.F, name string, made []byte) []byte {
+	stored := fuzzseeds.Stored(f, name)
+	storedHead, storedGroups, whole := readAll(f, stored)
+	head, groups, _ := readAll(f, made)
+	firstLine := made[:bytes.IndexByte(made, '\n')] // it has the number of the format
+	same := reflect.DeepEqual(storedHead, head) && reflect.DeepEqual(storedGroups, groups)
+	if whole && same && bytes.HasPrefix(stored, firstLine) {
+		return stored
+	}
+	return made
+}
+
 // inOrder writes a backup whose bytes are always the same. Create reads several states at a time.
 func inOrder(t testing.TB, h backup.Head, s states, others ...backup.Entry) []byte {
 	var file bytes.Buffer
@@ -82,7 +97,7 @@ type stated struct {
 }
 
 // readAll returns the intact groups of a backup, and whether all of it is intact.
-func readAll(t *testing.T, b []byte) (h backup.Head, all []stated, whole bool) {
+func readAll(t testing.TB, b []byte) (h backup.Head, all []stated, whole bool) {
 	r, err := backup.NewReader(bytes.NewReader(b))
 	if err != nil {
 		return h, nil, false

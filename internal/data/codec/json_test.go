@@ -45,18 +45,24 @@ func encodedHall(t testing.TB) (*Codec, []byte) {
 	return c, b
 }
 
+// escaped spells the replacement character as Go 1.26 does. Go 1.27 writes the same character without an escape.
+func escaped(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\ufffd"), []byte(`\ufffd`)) }
+
 func TestToJSON(t *testing.T) {
 	c, b := encodedHall(t)
 	const same = `"Numbers":{"-1":[0.5,"NaN","-Inf"]},"Small":0.1,"Large":18446744073709551615,"Opened":"12026-01-02T03:04:05.000000006Z",`
 	got, unknown, err := ToJSON(b, c, reflect.TypeFor[shownHall](), 1000)
+	got = escaped(got)
 	if want := `{"name":"<é\n\ufffd>","Secret":"AQI=","Seats":{"{\"row\":1}":{"row":2},"{\"row\":3}":null},` + same + `"Door":"192.0.2.1","Takings":"12","None":null}`; string(got) != want || unknown != nil || err != nil {
 		t.Errorf("with the type: %v, %v\n got %s\nwant %s", unknown, err, got, want)
 	}
 	got, _, err = ToJSON(b, nil, nil, 1000)
+	size := len(got)
+	got = escaped(got)
 	if want := `{"n":"<é\n\ufffd>","Secret":"AQI=","Seats":{"{\"r\":1}":{"r":2},"{\"r\":3}":null},` + same + `"Door":"wAACAQ==","Takings":"12","None":null}`; string(got) != want || err != nil {
 		t.Errorf("without it: %v\n got %s\nwant %s", err, got, want)
 	}
-	if _, _, err := ToJSON(b, nil, nil, len(got)-1); err != ErrLongJSON {
+	if _, _, err := ToJSON(b, nil, nil, size-1); err != ErrLongJSON {
 		t.Errorf("one byte more than the limit: %v", err)
 	}
 	for _, bad := range [][]byte{nil, b[:len(b)-1], append(slices.Clone(b), 0), bytes.Repeat([]byte{0x91}, 600)} {
@@ -81,6 +87,7 @@ func TestToJSONShowsWhatAnotherBuildHasStored(t *testing.T) {
 	}
 	_, b := encodedHall(t)
 	got, unknown, err := ToJSON(b, c, reflect.TypeFor[other](), 1000)
+	got = escaped(got)
 	if want := `{"Title":"<é\n\ufffd>","Secret":"AQI=","Seats":{"{\"r\":1}":{"r":2},"{\"r\":3}":null},"Numbers":{"-1":[0.5,`; err != nil || !bytes.HasPrefix(got, []byte(want)) {
 		t.Errorf("%v\n got %s\nwant %s", err, got, want)
 	}

@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"runtime/metrics"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -97,6 +98,21 @@ func Keep(f *testing.F, seeds Seeds) {
 				file, write, f.Name(), got, want)
 		}
 	}
+}
+
+// Stored returns the bytes in the file of a seed that has only bytes. It returns nil if there is no such file, or if
+// the files are being written again.
+func Stored(f *testing.F, name string) []byte {
+	text, err := os.ReadFile(filepath.Join("testdata", "fuzz", f.Name(), name))
+	if err != nil || os.Getenv(write) != "" {
+		return nil // Keep reports the error
+	}
+	_, argument, _ := strings.Cut(string(text), "[]byte(")
+	seed, err := strconv.Unquote(strings.TrimSuffix(argument, ")\n"))
+	if err != nil {
+		f.Fatalf("seed %s does not have only bytes: %v", name, err)
+	}
+	return []byte(seed)
 }
 
 // Bounded runs a decoder on an input of so many bytes, and fails the test when more

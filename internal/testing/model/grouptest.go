@@ -32,6 +32,7 @@ var Grouptest = Target{
 // inBubble runs f with a clock that moves only when all goroutines wait. Then it ends the context, and waits for the background.
 func inBubble(f func(ctx context.Context, background *sync.WaitGroup)) {
 	synctest.Test(new(testing.T), func(*testing.T) {
+		defer time.Sleep(time.Second) // http.Server may linger for 500 ms before it closes a connection
 		var background sync.WaitGroup
 		defer background.Wait()
 		ctx, cancel := context.WithCancel(context.Background())
