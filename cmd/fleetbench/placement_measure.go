@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -123,7 +124,7 @@ type cost struct{ wall, cpu time.Duration }
 
 var started = time.Now()
 
-func costNow() cost { return cost{time.Since(started), cpuTime()} }
+func costNow() cost { return cost{time.Since(started), cpu.Used()} }
 
 func (c cost) till(end cost) cost { return cost{end.wall - c.wall, end.cpu - c.cpu} }
 

@@ -5,7 +5,6 @@ package main
 import (
 	"os"
 	"syscall"
-	"time"
 )
 
 func ownProcessGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
@@ -13,14 +12,6 @@ func ownProcessGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgi
 // asUser makes a child run with this user and group id.
 func asUser(id uint32) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: id, Gid: id}}
-}
-
-func cpuTime() time.Duration {
-	var r syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &r) != nil {
-		return 0
-	}
-	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
 // peakMB returns the most resident memory of a process that has ended.

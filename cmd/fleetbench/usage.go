@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
 )
 
 // Usage is what a process has used so far.
@@ -20,7 +22,7 @@ type Usage struct {
 }
 
 func usageNow(collect bool) Usage {
-	u := Usage{At: time.Now(), CPU: cpuTime()}
+	u := Usage{At: time.Now(), CPU: cpu.Used()}
 	u.RSS, u.Mapped = residentBytes()
 	if collect {
 		runtime.GC()

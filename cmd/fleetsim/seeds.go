@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
@@ -150,10 +151,11 @@ func differs(first, second *sim.Result) *sim.Violation {
 	return &sim.Violation{Invariant: sim.Replays, Detail: fmt.Sprintf("%+v and then %+v", *first, *second), Step: first.Steps}
 }
 
-// since returns how much time has passed, and how much CPU time was used.
+// since returns how much time has passed, and how much CPU time was used. The speed is measured in CPU time, so that
+// other processes on the machine do not change it.
 func since(began time.Time) (took, computed time.Duration) {
 	took = time.Since(began)
-	if computed = cpuTime(); computed == 0 {
+	if computed = cpu.Used(); computed == 0 {
 		computed = took
 	}
 	return took, computed
