@@ -91,7 +91,9 @@ func (f *fleetRun) recoverNothing() error {
 // awaitNoProblems waits until no node reports a problem, other than that the fleet has too
 // few nodes or zones.
 func (f *fleetRun) awaitNoProblems() (err error) {
-	for range 40 { // a full disk is reported for 30 s after a write found no room
+	onProbation := false // when the nodes were last asked; it can end during the second that follows
+	for range 40 {       // a full disk is reported for 30 s after a write found no room
+		onProbation = f.networkProbation() > 0
 		if err = f.through(f.machines, f.reportsNoProblem); err == nil || f.failure != nil {
 			return nil
 		}
@@ -99,7 +101,7 @@ func (f *fleetRun) awaitNoProblems() (err error) {
 	}
 	// After lost or delayed packets, a node whose links were the worst is kept from leading for longer than that. The cause must have ended by
 	// now, and the node gets exactly the time that it announces, once.
-	if left := f.networkProbation(); left > 0 && f.plan.Faults&(Drop|Delay) != 0 {
+	if left := f.networkProbation(); (left > 0 || onProbation) && f.plan.Faults&(Drop|Delay) != 0 {
 		f.result.Counts["waits for a node that the network made slow"]++
 		f.runUntil(f.now+int64(left+left/100+time.Second), never) // clocks drift
 		return f.through(f.machines, f.reportsNoProblem)
