@@ -25,12 +25,16 @@ type Memory struct {
 var None Reader = new(Memory)
 
 type keySpace struct {
-	tree     *btree.BTreeG[row]
+	tree     any   // see treeOf
 	size     Size  // of all layers
 	buffered int64 // memory of the tree
 	inherits bool  // the rows of the layers below count, so the tree also has tombstones
 	gaps     atomic.Pointer[[]Range]
 }
+
+// treeOf returns the tree of a space. If a field or a method named its type, every package that can reach a Memory
+// would compile the B-tree again.
+func treeOf(s *keySpace) *btree.BTreeG[row] { return s.tree.(*btree.BTreeG[row]) }
 
 // A row is one allocation without pointers, so the garbage collector does not look inside.
 type row struct {
@@ -61,7 +65,7 @@ func newSpace(size Size, inherits bool) *keySpace {
 }
 
 func (s *keySpace) clone() *keySpace {
-	c := &keySpace{tree: s.tree.Clone(), size: s.size, buffered: s.buffered, inherits: s.inherits}
+	c := &keySpace{tree: treeOf(s).Clone(), size: s.size, buffered: s.buffered, inherits: s.inherits}
 	c.gaps.Store(s.gaps.Load())
 	return c
 }
@@ -76,11 +80,11 @@ func (s *keySpace) each(r Range, yield func(row) bool) {
 	}
 	switch {
 	case !r.Reverse:
-		s.tree.AscendGreaterOrEqual(low, visit)
+		treeOf(s).AscendGreaterOrEqual(low, visit)
 	case r.High == nil:
-		s.tree.Descend(visit)
+		treeOf(s).Descend(visit)
 	default:
-		s.tree.DescendLessOrEqual(high, visit)
+		treeOf(s).DescendLessOrEqual(high, visit)
 	}
 }
 
@@ -94,7 +98,7 @@ func (s *keySpace) scan(r Range) iter.Seq2[[]byte, []byte] {
 // set changes the tree, and not the size.
 func (s *keySpace) set(key, value []byte) (old row, had bool) {
 	if value == nil && !s.inherits {
-		old, had = s.tree.Delete(rowAt(key))
+		old, had = treeOf(s).Delete(rowAt(key))
 	} else {
 		both := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
 		at := rowAt(both[:len(key)])
@@ -103,7 +107,7 @@ func (s *keySpace) set(key, value []byte) (old row, had bool) {
 		} else {
 			s.endGapsAt(at.key)
 		}
-		old, had = s.tree.ReplaceOrInsert(at)
+		old, had = treeOf(s).ReplaceOrInsert(at)
 		s.buffered += int64(len(both)) + Overhead
 	}
 	if had {
@@ -118,7 +122,7 @@ func (m *Memory) Get(space string, key []byte) []byte {
 	if s == nil {
 		return nil
 	}
-	found, has := s.tree.Get(rowAt(key))
+	found, has := treeOf(s).Get(rowAt(key))
 	if !has && s.inherits {
 		return m.below.source().Get(space, key)
 	}
@@ -192,9 +196,9 @@ func (m *Memory) swap(space string, key, value []byte) (old []byte, was former) 
 func (m *Memory) putBack(space string, was former) {
 	s := was.in
 	if was.had {
-		s.tree.ReplaceOrInsert(was.row)
+		treeOf(s).ReplaceOrInsert(was.row)
 	} else if !was.unseen {
-		s.tree.Delete(was.row)
+		treeOf(s).Delete(was.row)
 	}
 	s.endGapsAt(was.row.key)
 	m.spaces[space], s.buffered = s, was.buffered

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/google/btree"
-
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
@@ -37,10 +35,6 @@ func compareEnded(a, b *Ended) int {
 		return -1
 	}
 	return cmp.Or(cmp.Compare(a.Since, b.Since), cmp.Compare(a.ID, b.ID))
-}
-
-func newEnded() *btree.BTreeG[*Ended] {
-	return btree.NewG(degree, func(a, b *Ended) bool { return compareEnded(a, b) < 0 })
 }
 
 // EndGroup records that a group has ended itself, so that its name is free. If Effects says that effects are pending, the

@@ -65,7 +65,7 @@ func (a *AddGroups) apply(m *Machine, _ moment) (func(*coder), error) {
 	}
 	r.added = len(fresh)
 	spec := m.shared.spec(&Spec{Type: a.Type, Replicas: a.Replicas, Labels: a.Labels, Config: string(a.Config), FirstConfig: string(a.Config)})
-	m.unused.AddNames(fresh, spec)
+	m.unused.AddNames(fresh, common{spec: spec})
 	add(m.ofType, a.Type, len(fresh))
 	return r.fields, nil
 }

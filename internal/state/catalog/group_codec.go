@@ -99,7 +99,7 @@ func (img *image) writeUnused(c *coder) {
 			return
 		}
 		w.name = row.AppendName(w.name[:0])
-		w.begin(common{spec: row.Shared})
+		w.begin(row.Shared)
 	}
 }
 
@@ -195,11 +195,11 @@ func (r *listReader) begin() (shared common) {
 }
 
 func (img *image) readUnused(c *coder) {
-	img.unused = packed.New[*Spec]()
-	img.unused.Fill(func(yield func(string, packed.Content[*Spec]) bool) {
+	img.unused = newRowTable()
+	img.unused.Fill(func(yield func(string, rowContent) bool) {
 		for r := img.newListReader(c); r.more(); {
 			shared := r.begin()
-			if r.err != nil || !yield(r.name, packed.Content[*Spec]{Shared: shared.spec}) {
+			if r.err != nil || !yield(r.name, rowContent{Shared: common{spec: shared.spec}}) {
 				return
 			}
 		}
@@ -212,7 +212,7 @@ func (img *image) readGroups(c *coder) {
 		read = (*listReader).row
 	}
 	img.table = t
-	t.rows.Fill(func(yield func(string, packed.Content[common]) bool) {
+	t.rows.Fill(func(yield func(string, rowContent) bool) {
 		var g Group
 		for r := img.newListReader(c); r.more(); {
 			row := read(r, &g)
@@ -230,15 +230,15 @@ func (img *image) readGroups(c *coder) {
 }
 
 // record reads a group in the format of release 6.
-func (r *listReader) record(g *Group) packed.Content[common] {
+func (r *listReader) record(g *Group) rowContent {
 	g.fields(r.coder)
 	r.setName(g.Name)
 	r.img.shared.share(g)
 	return r.img.table.write(g)
 }
 
-func (r *listReader) row(g *Group) packed.Content[common] {
-	t, row := r.img.table, packed.Content[common]{Shared: r.begin()}
+func (r *listReader) row(g *Group) rowContent {
+	t, row := r.img.table, rowContent{Shared: r.begin()}
 	var fresh []ident.NodeID
 	id(r.coder, &row.ID)
 	list(r.coder, &fresh, maxRowBytes, id[ident.NodeID])

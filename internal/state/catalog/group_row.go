@@ -9,7 +9,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -93,7 +92,7 @@ func (w *rowWriter) position(node ident.NodeID) uint64 {
 }
 
 // write returns the row of a group. Its value is valid until the next call.
-func (w *rowWriter) write(g *Group) packed.Content[common] {
+func (w *rowWriter) write(g *Group) rowContent {
 	w.mentioned = w.mentioned[:0]
 	w.part = w.appendMembership(w.part[:0], g.Membership)
 	end := len(w.part)
@@ -103,7 +102,7 @@ func (w *rowWriter) write(g *Group) packed.Content[common] {
 	shared, own := splitRecovered(g.Recovered)
 	w.value = binfmt.AppendBytes(binfmt.AppendBytes(w.value[:0], w.part[end:]), w.part[:end])
 	w.value = appendOwn(w.value, g, own)
-	return packed.Content[common]{ID: g.ID, Shared: common{g.Spec, shared}, Value: w.value}
+	return rowContent{ID: g.ID, Shared: common{g.Spec, shared}, Value: w.value}
 }
 
 func (w *rowWriter) appendMembers(b []byte, members []Member) []byte {
@@ -184,7 +183,7 @@ type decodedMembership struct {
 var hashSeed = maphash.MakeSeed()
 
 // read fills in a record. It returns false for a malformed row, which only a snapshot can have.
-func (s rowReader) read(g *Group, name string, row packed.Content[common]) bool {
+func (s rowReader) read(g *Group, name string, row rowContent) bool {
 	r := binfmt.Reader{Rest: row.Value}
 	nodes, membership := r.Next(), r.Next()
 	if r.Failed {

@@ -6,29 +6,28 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
 )
 
 // groupTable has the groups that have their name, as rows of bytes (group_row.go). Most reads return a new record.
 type groupTable struct {
-	rows *packed.Table[common]
+	rows rowTable
 	rowWriter
 	// changed has the records that were put last, by their GroupIDs. Many look at a group that has just changed.
 	changed [1 << 11]*Group
 }
 
 func newGroupTable() *groupTable {
-	return &groupTable{rows: packed.New[common](), rowWriter: newRowWriter()}
+	return &groupTable{rows: newRowTable(), rowWriter: newRowWriter()}
 }
 
 // groupList has groups in the order of their names.
 type groupList struct {
-	rows packed.List[common]
+	rows rowList
 	rowReader
 }
 
 // list returns a list that is valid until the next write.
-func (t *groupTable) list() groupList { return groupList{t.rows.List, t.rowReader} }
+func (t *groupTable) list() groupList { return groupList{t.rows.rowList, t.rowReader} }
 
 // clone returns a list that stays as it is. For the locks it counts as a write.
 func (t *groupTable) clone() groupList { return groupList{t.rows.Clone(), t.rowReader} }

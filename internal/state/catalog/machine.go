@@ -5,13 +5,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/google/btree"
-
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
-	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -42,11 +39,11 @@ type tables struct {
 
 	// The state. A record is never changed after it was added here.
 	nodes      map[ident.NodeID]*Node
-	groups     *groupTable           // those that have their name
-	apart      *btree.BTreeG[*Group] // the others, by identifier: archives, and groups that are being loaded
-	ended      *btree.BTreeG[*Ended] // by time
-	unused     *packed.Table[*Spec]  // by name
-	settings   map[string]string     // replaced, never changed
+	groups     *groupTable       // those that have their name
+	apart      groupTree         // the others, by identifier: archives, and groups that are being loaded
+	ended      endedTree         // by time
+	unused     rowTable          // by name
+	settings   map[string]string // replaced, never changed
 	nextGroup  uint64
 	nextMember uint64              // of the catalog's own group
 	origin     origin              // zero in the first catalog of the fleet
@@ -66,15 +63,12 @@ type tables struct {
 	lingering   map[string]int         // those of them that linger
 	hosted      map[ident.NodeID]int   // groups that have or should have a member on each node
 	members     map[ident.NodeID]int   // members on each node, as last reported
-	unsettled   *btree.BTreeG[*Group]  // see Unsettled
+	unsettled   groupTree              // see Unsettled
 	names       *atomic.Pointer[Names] // a cache, see Names
 	census      census
 	sharing     placement.Sharing
 	shared      shared
 }
-
-// degree of the trees. Their nodes have up to 63 items.
-const degree = 32
 
 // New returns the empty catalog.
 func New() *Machine {
@@ -93,15 +87,15 @@ func (m *Machine) clear() {
 	m.index, m.seen, m.nextGroup, m.nextMember, m.origin = 0, 0, uint64(ident.Catalog)+1, 1, origin{}
 	m.nodes, m.names = make(map[ident.NodeID]*Node), new(atomic.Pointer[Names])
 	m.groups = newGroupTable()
-	m.apart = btree.NewG(degree, func(a, b *Group) bool { return a.ID < b.ID })
-	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
+	m.apart = newGroupTree(func(a, b *Group) bool { return a.ID < b.ID })
+	m.ended, m.endedByID, m.ofType = newEndedTree(), make(map[ident.GroupID]*Ended), make(map[string]int)
 	m.endedNames, m.endedOfType = make(map[typedName]int), make(map[string]int)
 	m.archives, m.lingering, m.hasLives = make(map[string]*Group), make(map[string]int), false
-	m.unused, m.drains, m.histories, m.rewind = packed.New[*Spec](), nil, nil, Rewind{}
+	m.unused, m.drains, m.histories, m.rewind = newRowTable(), nil, nil, Rewind{}
 	m.settings, m.hasHomes, m.inRows = make(map[string]string), false, false
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
 	m.sharing = placement.Sharing{}
-	m.unsettled, m.shared = btree.NewG(degree, func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}
+	m.unsettled, m.shared = newGroupTree(func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}
 }
 
 // Apply applies one command. index is that of its entry in the log, time the log's time in

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/btree"
-
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
@@ -122,7 +120,7 @@ func (m *Machine) EachGroup() iter.Seq[*Group] {
 	return eachGroup(m.groups.clone(), m.apart.Clone())
 }
 
-func eachGroup(named groupList, apart *btree.BTreeG[*Group]) iter.Seq[*Group] {
+func eachGroup(named groupList, apart groupTree) iter.Seq[*Group] {
 	return func(yield func(*Group) bool) {
 		for g := range named.after("") {
 			if !yield(g) {

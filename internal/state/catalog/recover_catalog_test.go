@@ -10,7 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
 )
 
 // recoveredFrom returns the catalog that continues from a copy. Only the node has a member of it.
@@ -207,9 +206,9 @@ func TestHazard113_AFullCatalogAdoptsGroups(t *testing.T) {
 	lost := f.add("lost", 1)
 	r := recoveredFrom(t, left, ident.Catalog.NextCatalog(0), 1)
 	r.rules, r.m.inRows = feature.Release6, false // with the smaller limit
-	r.m.unused.Fill(func(yield func(string, packed.Content[*Spec]) bool) {
+	r.m.unused.Fill(func(yield func(string, rowContent) bool) {
 		for i := range maxGroupsOfRelease6 {
-			yield(strconv.Itoa(MaxGroups+i), packed.Content[*Spec]{})
+			yield(strconv.Itoa(MaxGroups+i), rowContent{})
 		}
 	})
 	r.must(adopt(lost))

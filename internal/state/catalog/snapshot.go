@@ -9,11 +9,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/google/btree"
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
 )
 
 const (
@@ -40,12 +38,12 @@ type image struct {
 	groups                       groupList   // of an image that will be written
 	table                        *groupTable // of one that was read
 	apart                        []*Group    // by identifier
-	apartTree                    *btree.BTreeG[*Group]
-	ended                        []*Ended              // by time; only of an image that was read
-	endedTree                    *btree.BTreeG[*Ended] // the ended groups of an image that will be written
-	unusedList                   packed.List[*Spec]    // of an image that will be written
-	unused                       *packed.Table[*Spec]  // of one that was read
-	settings                     []setting             // by key
+	apartTree                    groupTree
+	ended                        []*Ended  // by time; only of an image that was read
+	endedTree                    endedTree // the ended groups of an image that will be written
+	unusedList                   rowList   // of an image that will be written
+	unused                       rowTable  // of one that was read
+	settings                     []setting // by key
 	drains                       []drain
 	histories                    []*History // by type
 	rewind                       Rewind
@@ -88,8 +86,8 @@ func (img *image) write(w io.Writer) error {
 	img.head(c)
 	list(c, &img.nodes, MaxNodes, record[Node])
 	img.writeGroups(c)
-	writeTree(c, img.apartTree)
-	writeTree(c, img.endedTree)
+	writeTree(c, img.apartTree.Len(), img.apartTree.Ascend)
+	writeTree(c, img.endedTree.Len(), img.endedTree.Ascend)
 	img.writeUnused(c)
 	img.tail(c)
 	if c.err == nil {
@@ -101,10 +99,9 @@ func (img *image) write(w io.Writer) error {
 	return nil
 }
 
-func writeTree[T fielder](c *coder, tree *btree.BTreeG[T]) {
-	n := tree.Len()
+func writeTree[T fielder](c *coder, n int, ascend func(yield func(T) bool)) {
 	c.count(&n, maxListed)
-	tree.Ascend(func(one T) bool {
+	ascend(func(one T) bool {
 		one.fields(c)
 		return c.err == nil
 	})
@@ -219,7 +216,7 @@ func (m *Machine) take(img *image) {
 	}
 	m.unused = img.unused
 	for row := range m.unused.After("") {
-		m.ofType[row.Shared.Type]++
+		m.ofType[row.Shared.spec.Type]++
 	}
 }
 
@@ -289,12 +286,12 @@ func (img *image) check() error {
 // usedAndUnused returns a name that is in both lists. It goes through the shorter one.
 func (img *image) usedAndUnused() (name string, found bool) {
 	if img.unused.Len() < img.table.count() {
-		return nameInBoth(img.unused.List, img.table.rows.List)
+		return nameInBoth(img.unused.rowList, img.table.rows.rowList)
 	}
-	return nameInBoth(img.table.rows.List, img.unused.List)
+	return nameInBoth(img.table.rows.rowList, img.unused.rowList)
 }
 
-func nameInBoth[A, B comparable](a packed.List[A], b packed.List[B]) (name string, found bool) {
+func nameInBoth(a, b rowList) (name string, found bool) {
 	for row := range a.After("") {
 		if b.Has(row.Name()) {
 			return row.Name(), true

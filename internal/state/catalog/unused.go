@@ -1,9 +1,5 @@
 package catalog
 
-import (
-	"github.com/raftfleet/raftfleet/internal/state/catalog/packed"
-)
-
 // A group that was added by AddGroups and that nobody has used yet is a row: a name, and a Spec that it shares with many others. It has
 // no GroupID, no members and no place on any node, so nothing of it moves, fails or is elected. BeginGroups chooses its members and makes
 // it a Group, in one command. So members never exist before their first configuration, which never changes.
@@ -28,20 +24,20 @@ func (g *Group) CheckUsed() error {
 
 func (m *Machine) unusedNamed(name string) (*Spec, bool) {
 	row, ok := m.unused.Get(name)
-	return row.Shared, ok
+	return row.Shared.spec, ok
 }
 
 // putUnused adds a row or replaces it.
 func (m *Machine) putUnused(name string, spec *Spec) {
-	if old, known := m.unused.Put(name, packed.Content[*Spec]{Shared: spec}); known {
-		add(m.ofType, old.Shared.Type, -1)
+	if old, known := m.unused.Put(name, rowContent{Shared: common{spec: spec}}); known {
+		add(m.ofType, old.Shared.spec.Type, -1)
 	}
 	add(m.ofType, spec.Type, 1)
 }
 
 func (m *Machine) dropUnused(name string) {
 	if old, known := m.unused.Delete(name); known {
-		add(m.ofType, old.Shared.Type, -1)
+		add(m.ofType, old.Shared.spec.Type, -1)
 	}
 }
 
@@ -123,7 +119,7 @@ func (m *Machine) List(after string, limit int, unused bool) []Listed {
 		if !unused || len(rows) == limit {
 			break
 		}
-		rows = append(rows, Listed{row.Name(), row.Shared, nil})
+		rows = append(rows, Listed{row.Name(), row.Shared.spec, nil})
 	}
 	all := make([]Listed, 0, min(len(used)+len(rows), limit))
 	for len(all) < cap(all) {

@@ -63,8 +63,8 @@ type Timers struct {
 	only *Timer
 
 	bySlot  map[slot]*Timer
-	byTime  *btree.BTreeG[*Timer] // those that are not held
-	waiting *btree.BTreeG[*Timer] // the others; nil while nothing is held
+	byTime  tree // those that are not held
+	waiting tree // the others; nil while nothing is held
 	bytes   int
 
 	held       []string
@@ -120,7 +120,7 @@ func (t *Timers) Waits(timer *Timer) bool {
 func (t *Timers) Waiting() iter.Seq[*Timer] {
 	return func(yield func(*Timer) bool) {
 		if t.waiting != nil {
-			t.waiting.Ascend(yield)
+			open(t.waiting).Ascend(yield)
 		}
 	}
 }
@@ -144,7 +144,13 @@ func (t *Timers) Get(operation, key string) *Timer {
 // noFreeNodes spares each tree a list of free nodes, which is larger than the one timer that most groups have.
 var noFreeNodes = btree.NewFreeListG[*Timer](0)
 
-func newTree() *btree.BTreeG[*Timer] { return btree.NewWithFreeListG(16, timerBefore, noFreeNodes) }
+// A tree has timers in the order in which they fire. It hides the type of its B-tree, which every package that can
+// reach Timers would otherwise compile again.
+type tree any
+
+func newTree() tree { return btree.NewWithFreeListG(16, timerBefore, noFreeNodes) }
+
+func open(t tree) *btree.BTreeG[*Timer] { return t.(*btree.BTreeG[*Timer]) }
 
 func timerBefore(a, b *Timer) bool {
 	if a.At != b.At {
@@ -186,13 +192,13 @@ func (t *Timers) Set(added *Timer) error {
 func (t *Timers) enter(timer *Timer) {
 	t.bySlot[slot{timer.Operation, timer.Key}] = timer
 	if !t.Waits(timer) {
-		t.byTime.ReplaceOrInsert(timer)
+		open(t.byTime).ReplaceOrInsert(timer)
 		return
 	}
 	if t.waiting == nil {
 		t.waiting, t.waits = newTree(), new(tally)
 	}
-	t.waiting.ReplaceOrInsert(timer)
+	open(t.waiting).ReplaceOrInsert(timer)
 	t.waits.add(timer.Operation, 1)
 }
 
@@ -209,10 +215,10 @@ func (t *Timers) remove(old *Timer) {
 	case old == t.only:
 		t.only = nil
 	case t.Waits(old):
-		t.waiting.Delete(old)
+		open(t.waiting).Delete(old)
 		t.waits.add(old.Operation, -1)
 	default:
-		t.byTime.Delete(old)
+		open(t.byTime).Delete(old)
 	}
 	t.operations.add(old.Operation, -1)
 	t.bytes -= old.size()
@@ -237,9 +243,9 @@ func (t *Timers) Len() int {
 func (t *Timers) All() iter.Seq[*Timer] {
 	return func(yield func(*Timer) bool) {
 		more := t.only == nil || yield(t.only)
-		for _, tree := range [...]*btree.BTreeG[*Timer]{t.byTime, t.waiting} {
-			if tree != nil && more {
-				tree.Ascend(func(timer *Timer) bool { more = yield(timer); return more })
+		for _, part := range [...]tree{t.byTime, t.waiting} {
+			if part != nil && more {
+				open(part).Ascend(func(timer *Timer) bool { more = yield(timer); return more })
 			}
 		}
 	}
@@ -250,10 +256,10 @@ func (t *Timers) Next() int64 {
 	if t.only != nil {
 		return t.only.At
 	}
-	if t.byTime == nil || t.byTime.Len() == 0 {
+	if t.byTime == nil || open(t.byTime).Len() == 0 {
 		return 0
 	}
-	first, _ := t.byTime.Min()
+	first, _ := open(t.byTime).Min()
 	return first.At
 }
 
@@ -278,7 +284,7 @@ func (t *Timers) Due(now int64) []*Timer {
 		return []*Timer{t.only}
 	}
 	var due []*Timer
-	t.byTime.Ascend(func(next *Timer) bool {
+	open(t.byTime).Ascend(func(next *Timer) bool {
 		if next.At > now || len(due) == timersPerEntry {
 			return false
 		}

@@ -15,7 +15,7 @@ var tableModelMutants = []Mutant{
 	foundByModel("incarnation-survives-a-restore", "internal/state/rsm/trial/rows.go",
 		"uint64(s.Group), uint64(t.Leader.Created), ", "", "SimulatorTables", "consumers,restores,together"),
 	foundByModel("version-of-rows-follows-later-changes", "internal/data/rows/memory.go",
-		"s.tree.Clone()", "s.tree", "GrouptestTables", "tables"),
+		"treeOf(s).Clone()", "s.tree", "GrouptestTables", "tables"),
 	foundByModel("reverse-range-stops-at-its-bound", "internal/data/rows/memory.go",
 		"return r.Reverse", "return false", "GrouptestTables", "tables"),
 	foundByModel("refused-put-keeps-index-entries", "internal/data/tables/tx.go",

@@ -90,7 +90,7 @@ func (t *Table[M]) Follow(g ident.GroupID, m *consensus.Message, admit func(Unlo
 	}
 	c, writing := t.unloaded.commonOf(row), t.appending[g]
 	fromLeader := m.To == consensus.MemberID(c.Member) && m.From == c.Leader && m.Term == c.Term
-	if !c.Follows || !fromLeader || t.writeBack.waiting.Has(deferredEntry{group: g}) ||
+	if !c.Follows || !fromLeader || waitingIn(&t.writeBack).Has(deferredEntry{group: g}) ||
 		!admit(Unloaded{Numbers: row.Numbers, Nodes: *t.unloaded.nodes.get(row.nodes), Common: c}) {
 		return f, false
 	}

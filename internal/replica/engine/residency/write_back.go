@@ -41,7 +41,7 @@ type deferredEntry struct {
 
 // writeBack has the deferred snapshots of a node. Table.mu guards the first three fields.
 type writeBack struct {
-	waiting *btree.BTreeG[deferredEntry]
+	waiting any           // see waitingIn
 	next    ident.GroupID // where the next batch begins
 	writing int           // how many of waiting are
 	bytes   atomic.Int64  // of memory
@@ -52,19 +52,25 @@ func newWriteBackTree() *btree.BTreeG[deferredEntry] {
 	return btree.NewG(16, func(a, b deferredEntry) bool { return a.group < b.group })
 }
 
+// waitingIn returns the tree of the snapshots that wait. If a field or a method named its type, every package that can
+// reach a Table would compile the B-tree again.
+func waitingIn(w *writeBack) *btree.BTreeG[deferredEntry] {
+	return w.waiting.(*btree.BTreeG[deferredEntry])
+}
+
 func (w *writeBack) add(d *Deferred) {
-	w.waiting.ReplaceOrInsert(deferredEntry{d.Key.Group, d})
+	waitingIn(w).ReplaceOrInsert(deferredEntry{d.Key.Group, d})
 	w.bytes.Add(deferredOverhead + d.Header.Size)
 }
 
 func (w *writeBack) remove(d *Deferred) {
-	w.waiting.Delete(deferredEntry{group: d.Key.Group})
+	waitingIn(w).Delete(deferredEntry{group: d.Key.Group})
 	w.bytes.Add(-deferredOverhead - d.Header.Size)
 }
 
 // cancel discards the snapshot of a member that is about to be loaded. It returns false if that is being written. Then the load must wait, see WroteBack.
 func (w *writeBack) cancel(g ident.GroupID) bool {
-	d, found := w.waiting.Get(deferredEntry{group: g})
+	d, found := waitingIn(w).Get(deferredEntry{group: g})
 	if found && !d.writing {
 		w.remove(d.Deferred)
 		d.Writer.Abort()
@@ -81,8 +87,8 @@ func (w *writeBack) take(count int) (batch []*Deferred) {
 		}
 		return len(batch) < count
 	}
-	w.waiting.AscendGreaterOrEqual(from, visit)
-	w.waiting.AscendLessThan(from, visit)
+	waitingIn(w).AscendGreaterOrEqual(from, visit)
+	waitingIn(w).AscendLessThan(from, visit)
 	w.writing += len(batch)
 	return batch
 }
@@ -96,12 +102,12 @@ func (b *Memory) mostDeferred() int {
 func (t *Table[M]) MayDefer(b *Memory) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.writeBack.waiting.Len() < b.mostDeferred()
+	return waitingIn(&t.writeBack).Len() < b.mostDeferred()
 }
 
 // HasDeferred reports whether the snapshot of a group waits.
 func (v View[M]) HasDeferred(g ident.GroupID) bool {
-	return v.t.writeBack.waiting.Has(deferredEntry{group: g})
+	return waitingIn(&v.t.writeBack).Has(deferredEntry{group: g})
 }
 
 // DeferredBytes returns how much memory they need. It takes no lock.
@@ -112,7 +118,7 @@ func (t *Table[M]) TakeSome(b *Memory) []*Deferred {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if w := &t.writeBack; w.writing == 0 && !t.closed() {
-		return w.take(max(leastWriteBack, w.waiting.Len()/writeBackShare, w.waiting.Len()-b.mostDeferred()*3/4))
+		return w.take(max(leastWriteBack, waitingIn(w).Len()/writeBackShare, waitingIn(w).Len()-b.mostDeferred()*3/4))
 	}
 	return nil
 }
@@ -121,7 +127,7 @@ func (t *Table[M]) TakeSome(b *Memory) []*Deferred {
 func (t *Table[M]) TakeOne(g ident.GroupID, write func(*Deferred)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if d, found := t.writeBack.waiting.Get(deferredEntry{group: g}); found && !d.writing && !t.closed() {
+	if d, found := waitingIn(&t.writeBack).Get(deferredEntry{group: g}); found && !d.writing && !t.closed() {
 		d.writing = true
 		t.writeBack.writing++
 		write(d.Deferred)
@@ -132,7 +138,7 @@ func (t *Table[M]) TakeOne(g ident.GroupID, write func(*Deferred)) {
 func (t *Table[M]) TakeAll() []*Deferred {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.writeBack.take(t.writeBack.waiting.Len())
+	return t.writeBack.take(waitingIn(&t.writeBack).Len())
 }
 
 // WroteBack says whether a snapshot is durable, and whether the log is deleted. Unless it returns nil, the caller begins the load that has waited.

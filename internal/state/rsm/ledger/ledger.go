@@ -75,14 +75,18 @@ func (l *Ledger) Empty() bool {
 
 type contents struct {
 	tallies [recordKinds]struct{ count, bytes int }
-	brief   int                   // how many of the bytes of RecordOutcome are those of brief keys
-	lock    []byte                // the one of RecordLock
-	dormant bool                  // CounterDormant, which is read after each entry
-	frozen  bool                  // CounterFrozen, likewise
-	life    uint64                // CounterLife, likewise
-	answers [2]answers            // of RecordKey and RecordOutcome
-	records *btree.BTreeG[record] // of the other kinds, nil before the first one
+	brief   int        // how many of the bytes of RecordOutcome are those of brief keys
+	lock    []byte     // the one of RecordLock
+	dormant bool       // CounterDormant, which is read after each entry
+	frozen  bool       // CounterFrozen, likewise
+	life    uint64     // CounterLife, likewise
+	answers [2]answers // of RecordKey and RecordOutcome
+	records any        // of the other kinds, nil before the first one; see recordsOf
 }
+
+// recordsOf returns the tree of a ledger that has one. If a field or a method named its type, every package that can
+// reach a Ledger would compile the B-tree again.
+func recordsOf(l *Ledger) *btree.BTreeG[record] { return l.records.(*btree.BTreeG[record]) }
 
 // IsAnswer reports whether the records of a kind are Remembered answers.
 func IsAnswer(kind byte) bool { return kind == RecordKey || kind == RecordOutcome }
@@ -120,9 +124,9 @@ func (l *Ledger) Put(key string, value []byte) []byte {
 		if l.records == nil {
 			l.records = btree.NewG(16, record.less)
 		}
-		old, _ = l.records.ReplaceOrInsert(recordOf(key, value))
+		old, _ = recordsOf(l).ReplaceOrInsert(recordOf(key, value))
 	case tally.count > 0:
-		old, _ = l.records.Delete(recordOf(key, nil))
+		old, _ = recordsOf(l).Delete(recordOf(key, nil))
 	}
 	switch key {
 	case CounterDormant:
@@ -161,7 +165,7 @@ func (l *Ledger) Get(key string) []byte {
 	} else if key[0] == RecordLock {
 		return l.lock
 	}
-	r, _ := l.records.Get(recordOf(key, nil))
+	r, _ := recordsOf(l).Get(recordOf(key, nil))
 	return r.value
 }
 
@@ -192,7 +196,7 @@ func (l *Ledger) Bytes(kind byte) int {
 func (l *Ledger) Scan(prefix, from string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		if l.Count(prefix[0]) > 0 {
-			l.records.AscendGreaterOrEqual(recordOf(prefix+from, nil), func(r record) bool {
+			recordsOf(l).AscendGreaterOrEqual(recordOf(prefix+from, nil), func(r record) bool {
 				rest, within := strings.CutPrefix(r.key, prefix)
 				return within && yield(rest, r.value)
 			})

@@ -11,7 +11,7 @@ import (
 // AppendTo appends all records: the section of a snapshot.
 func (l *Ledger) AppendTo(dst []byte) []byte {
 	if l.records != nil {
-		l.records.Ascend(func(r record) bool {
+		recordsOf(l).Ascend(func(r record) bool {
 			dst = binfmt.AppendBytes(binfmt.AppendStrings(dst, r.key), r.value)
 			return true
 		})
