@@ -4,6 +4,8 @@ import (
 	"context"
 	"flag"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -17,16 +19,26 @@ import (
 // Three fleets run at a time, or one under heavy load, unless -parallel is given. Tests that bound an outage or forbid an election
 // are not parallel.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == "run" { // localfleet has started this binary in place of fleetd
-		runLedgerNode(os.Args[2:])
-		return
-	}
 	if err := flag.Set("test.parallel", orMore("3", "1")); err != nil {
 		panic(err)
 	}
 	code := m.Run()
 	RemoveBuilt()
 	os.Exit(code)
+}
+
+// build builds a program of this module, such as cmd/fleetctl, and returns its path. The nodes of these tests are
+// separate programs, so that the quick tests need not link one.
+func build(t *testing.T, program string, flags ...string) string {
+	t.Helper()
+	integration.Only(t)
+	binary := filepath.Join(t.TempDir(), filepath.Base(program))
+	args := append([]string{"build", "-o", binary}, flags...)
+	out, err := exec.Command("go", append(args, "github.com/raftfleet/raftfleet/"+program)...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("go build %s: %v\n%s", program, err, out)
+	}
+	return binary
 }
 
 // within returns a context that limits how long a test can wait. The build of fleetd does not count.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,7 +15,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/daemon/localfleet"
-	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // largeState is the size of the state in TestLargeState: enough to be noticed, and short enough for every run.
@@ -143,13 +141,7 @@ func (l *large) terms() map[string]uint64 {
 // buildWithTable builds a fleetd that has the type "table".
 func buildWithTable(t *testing.T) string {
 	t.Helper()
-	integration.Only(t)
-	binary := filepath.Join(t.TempDir(), "fleetd")
-	out, err := exec.Command("go", "build", "-tags", "largestate", "-o", binary, "github.com/raftfleet/raftfleet/cmd/fleetd").CombinedOutput()
-	if err != nil {
-		t.Fatalf("go build fleetd: %v\n%s", err, out)
-	}
-	return binary
+	return build(t, "cmd/fleetd", "-tags", "largestate")
 }
 
 // resetPeak resets the peak memory use of a node's process.

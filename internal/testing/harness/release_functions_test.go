@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -32,12 +30,8 @@ func TestFunctionsAndUniqueKeysThroughAnUpgrade(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	const source = "./internal/testing/releases/club"
-	all, today := releases.All(t), filepath.Join(t.TempDir(), "clubnode")
+	all, today := releases.All(t), build(t, "internal/testing/releases/club/clubnode")
 	old := all[len(all)-1].Build(t, source+"/clubnode", source)
-	if out, err := exec.Command("go", "build", "-C", releases.Root(t), "-o", today,
-		source+"/clubnode").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
 	c := &contest{t: t, web: map[string]string{}, clubs: map[string]club.Club{}}
 	f := New(t, localfleet.Config{Binary: old, Zones: 3, NodeFlags: func(n *localfleet.Node) ([]string, error) {
 		c.web[n.Name] = ports.ForTest(t)

@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/daemon/localfleet"
+	"github.com/raftfleet/raftfleet/internal/testing/harness/ledger"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -29,9 +30,8 @@ func TestRewindOfABadDeployThroughAKill(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	fleetctl, gate := buildFleetctl(t), filepath.Join(t.TempDir(), "gate")
-	self, err := os.Executable()
-	must(t, err)
-	f := New(t, localfleet.Config{Binary: self, Zones: 3, Flags: []string{"--gate", gate}})
+	node := build(t, "internal/testing/harness/ledger/ledgernode")
+	f := New(t, localfleet.Config{Binary: node, Zones: 3, Flags: []string{"--gate", gate}})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	deploy := func(flag string) {
@@ -59,7 +59,7 @@ func TestRewindOfABadDeployThroughAKill(t *testing.T) {
 	target := time.Now()
 	deploy("--bug=true")
 	l.awaitEach(t, ctx, "damage", func(e entry) bool { return e.Damaged })
-	must(t, l.deposit(ctx, ledgerCount-1, "gate", deposit{gateRow, 1}))
+	must(t, l.deposit(ctx, ledgerCount-1, "gate", ledger.Deposit{Row: ledger.GateRow, Cents: 1}))
 	deploy("--bug=false")
 
 	must(t, os.Mkdir(gate, 0o700))
@@ -99,7 +99,7 @@ func TestRewindOfABadDeployThroughAKill(t *testing.T) {
 	l.awaitEach(t, ctx, "a deposit after the rewind", func(e entry) bool { return e.Time.After(over) })
 	l.stop()
 	for i := range ledgerCount {
-		want := ledgerContents{Rows: firstRows(i)}
+		want := ledger.Contents{Rows: firstRows(i)}
 		for _, e := range l.entries[i] {
 			if e.Time.After(target) && !e.Time.After(r.Undo) {
 				continue
@@ -107,7 +107,7 @@ func TestRewindOfABadDeployThroughAKill(t *testing.T) {
 			want.Deposits++
 			want.Rows[e.Row].Cents += e.Cents
 		}
-		got, err := readLedger.Call(ctx, l.client, ledgerName(i))
+		got, err := ledger.Read.Call(ctx, l.client, ledgerName(i))
 		if err != nil || got.Deposits != want.Deposits || !slices.Equal(got.Rows, want.Rows) {
 			t.Errorf("%s has\n%v, %v; want\n%v", ledgerName(i), got, err, want)
 		}
@@ -124,11 +124,7 @@ func buildFleetctl(t *testing.T) string {
 	if dir := os.Getenv("RAFTFLEET_PROGRAMS"); dir != "" {
 		return filepath.Join(dir, "fleetctl")
 	}
-	path := filepath.Join(t.TempDir(), "fleetctl")
-	if out, err := exec.Command("go", "build", "-o", path, "github.com/raftfleet/raftfleet/cmd/fleetctl").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return path
+	return build(t, "cmd/fleetctl")
 }
 
 func adminAddresses(f *localfleet.Fleet) (all []string) {
@@ -140,17 +136,17 @@ func adminAddresses(f *localfleet.Fleet) (all []string) {
 
 func ledgerName(i int) string { return fmt.Sprintf("ledger/%03d", i) }
 
-func firstRows(ledger int) (rows []ledgerRow) {
-	for id := range ledgerRows {
-		rows = append(rows, ledgerRow{id, 1000*ledger + id, fmt.Sprint("owner ", ledger, "/", id)})
+func firstRows(i int) (rows []ledger.Row) {
+	for id := range ledger.Rows {
+		rows = append(rows, ledger.Row{ID: id, Cents: 1000*i + id, Owner: fmt.Sprint("owner ", i, "/", id)})
 	}
 	return rows
 }
 
 // An entry is a deposit that was acknowledged.
 type entry struct {
-	deposit
-	receipt
+	ledger.Deposit
+	ledger.Receipt
 }
 
 // deposits is a load with one writer for each ledger. A writer repeats a deposit with its idempotency key until it is acknowledged, so no
@@ -175,9 +171,10 @@ func startDeposits(t *testing.T, ctx context.Context, f *localfleet.Fleet) *depo
 	for i := range ledgerCount {
 		writers.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(i), 0))
-			_, err := callUntilDone(ctx, c, openLedger, i, "open", firstRows(i))
+			_, err := callUntilDone(ctx, c, ledger.Open, i, "open", firstRows(i))
 			for n := 0; err == nil && running.Err() == nil; n++ {
-				err = l.deposit(ctx, i, fmt.Sprint(n), deposit{random.IntN(gateRow), 1 + random.IntN(1000)})
+				d := ledger.Deposit{Row: random.IntN(ledger.GateRow), Cents: 1 + random.IntN(1000)}
+				err = l.deposit(ctx, i, fmt.Sprint(n), d)
 				localfleet.Sleep(running, 2*localfleet.Poll)
 			}
 			if err != nil && !t.Failed() {
@@ -188,7 +185,9 @@ func startDeposits(t *testing.T, ctx context.Context, f *localfleet.Fleet) *depo
 	return l
 }
 
-func callUntilDone[A, R any](ctx context.Context, c group.Caller, op *group.Operation[ledger, A, R], i int, key string, arg A) (R, error) {
+func callUntilDone[A, R any](
+	ctx context.Context, c group.Caller, op *group.Operation[ledger.State, A, R], i int, key string, arg A,
+) (R, error) {
 	for ; ; localfleet.Sleep(ctx, localfleet.Poll) {
 		if result, err := op.Call(ctx, c, ledgerName(i), arg, group.WithKey(key)); err == nil || ctx.Err() != nil {
 			return result, err
@@ -196,8 +195,8 @@ func callUntilDone[A, R any](ctx context.Context, c group.Caller, op *group.Oper
 	}
 }
 
-func (l *deposits) deposit(ctx context.Context, i int, key string, d deposit) error {
-	r, err := callUntilDone(ctx, l.client, makeDeposit, i, key, d)
+func (l *deposits) deposit(ctx context.Context, i int, key string, d ledger.Deposit) error {
+	r, err := callUntilDone(ctx, l.client, ledger.MakeDeposit, i, key, d)
 	if err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()

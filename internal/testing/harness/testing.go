@@ -50,10 +50,13 @@ func Build() (string, error) {
 	}
 	built.binary = filepath.Join(built.dir, "fleetd")
 	args := []string{"build", "-o", built.binary}
+	environment := os.Environ()
 	if os.Getenv("RAFTFLEET_RACE") != "" {
-		args = append(args, "-race")
+		args = append(args, "-race", "-tags", "pebblegozstd")
+		environment = append(environment, "CGO_ENABLED=1") // the detector needs it
 	}
 	cmd := exec.Command("go", append(args, "github.com/raftfleet/raftfleet/cmd/fleetd")...)
+	cmd.Env = environment
 	if out, err := cmd.CombinedOutput(); err != nil {
 		built.err = fmt.Errorf("harness: go build fleetd: %w\n%s", err, out)
 	}
