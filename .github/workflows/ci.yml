@@ -49,6 +49,8 @@ jobs:
         with:
           path: |
             ~/.cache/go-build
+            ~/.cache/raftfleet
+            ~/.cache/staticcheck
             /go/pkg/mod
           key: go-${{ hashFiles('**/go.sum') }}-${{ github.sha }}
           restore-keys: go-${{ hashFiles('**/go.sum') }}-

@@ -23,7 +23,9 @@ if [ "$(findmnt -n -o TARGET -T "$3")" != / ]; then # the overlay shows no other
   mkdir -p "$1/checkout" "$1/checkout-work" "$1/root$3"
   mount -t overlay overlay -o "lowerdir=$3,upperdir=$1/checkout,workdir=$1/checkout-work" "$1/root$3"
 fi
-for folder in /dev "$(go env GOCACHE)" "$(go env GOMODCACHE)"; do
+# Go keeps its settings and caches, also if the script changes HOME.
+export GOENV=$(go env GOENV) GOCACHE=$(go env GOCACHE) GOMODCACHE=$(go env GOMODCACHE)
+for folder in /dev "$GOCACHE" "$GOMODCACHE"; do
   mkdir -p "$1/root$folder"
   mount --rbind "$folder" "$1/root$folder"
 done

@@ -11,12 +11,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-// readersHome is a Bash script that makes an empty home directory with the clone in it. Go keeps its settings and
-// caches, and must not download anything. Vet is off because it would first analyze every dependency.
+// readersHome is a Bash script that makes an empty home directory with the clone in it. The directory always has the
+// same name, because without -trimpath the build cache depends on it. Go must not download anything. Vet is off because
+// it would first analyze every dependency.
 const readersHome = `
-export GOENV=$(go env GOENV) GOCACHE=$(go env GOCACHE) GOMODCACHE=$(go env GOMODCACHE)
 export GOFLAGS="$(go env GOFLAGS) -vet=off" GOPROXY=off SHELL=/bin/bash TERM=xterm
-export HOME=$(mktemp -d)
+export HOME=/tmp/reader-of-the-tutorial
+mkdir ~
 ln -s "$PWD" ~/raftfleet
 cd
 `

@@ -6,11 +6,8 @@
 package releases
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -73,47 +70,4 @@ func From(t testing.TB, first int) []Release {
 		number, _ := strconv.Atoi(strings.TrimPrefix(r.Name, "release"))
 		return number < first
 	})
-}
-
-// Build builds a program of the release from the git history, such as ./cmd/fleetd, and returns its path. It skips the test in a source
-// archive, and in a shallow clone that lacks the commit. The directories in todays, relative to the module's root,
-// replace those of the release.
-func (r Release) Build(t testing.TB, program string, todays ...string) string {
-	t.Helper()
-	root, source := Root(t), t.TempDir()
-	if _, err := os.Stat(filepath.Join(root, ".git")); errors.Is(err, os.ErrNotExist) {
-		t.Skipf("%s is built from commit %s, and this copy of the source has no git history", r.Name, r.Commit)
-	}
-	archive, err := run(root, nil, "git", "archive", r.Commit)
-	if err != nil {
-		if shallow, _ := run(root, nil, "git", "rev-parse", "--is-shallow-repository"); string(shallow) == "true\n" {
-			t.Skipf("%s is built from commit %s, which this shallow clone lacks: run git fetch --unshallow", r.Name, r.Commit)
-		}
-		t.Fatal(err)
-	}
-	if _, err := run(source, archive, "tar", "-xf", "-"); err != nil {
-		t.Fatal(err)
-	}
-	for _, dir := range todays {
-		to := filepath.Join(source, dir)
-		if err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(filepath.Join(root, dir)))); err != nil {
-			t.Fatal(err)
-		}
-	}
-	binary := filepath.Join(t.TempDir(), filepath.Base(program))
-	if _, err := run(source, nil, "go", "build", "-buildvcs=false", "-o", binary, program); err != nil {
-		t.Fatal(err)
-	}
-	return binary
-}
-
-func run(dir string, in []byte, program string, args ...string) ([]byte, error) {
-	var errs bytes.Buffer
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Stdin, cmd.Stderr = dir, bytes.NewReader(in), &errs
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w\n%s", cmd, err, &errs)
-	}
-	return out, nil
 }
