@@ -125,6 +125,7 @@ func run(dir string, in []byte, program string, args ...string) ([]byte, error) 
 	var errs bytes.Buffer
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Stdin, cmd.Stderr = dir, bytes.NewReader(in), &errs
+	cmd.Env = append(cmd.Environ(), "GOWORK=off") // a workspace in the home directory would cover the cache
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w\n%s", cmd, err, &errs)
