@@ -12,10 +12,13 @@ import (
 
 // An Action is something that a group does outside of its state: it sends a mail, or calls another group. Commands of state S
 // start it with an argument of type A. It is safe for concurrent use.
-type Action[S, A any] struct {
+type Action[S, A any] struct{ core *effect }
+
+// effect is the core of an Action.
+type effect struct {
 	typeName   string
 	name       string
-	fn         func(context.Context, Caller, string, A) error
+	fn         func(context.Context, Caller, string, any) error
 	argument   *codec.Codec
 	timeout    time.Duration // of an attempt, 0 for none
 	mustBeOpen func()
@@ -38,11 +41,20 @@ type Action[S, A any] struct {
 // An effect waits while the leader's build lacks its action, or a field of its argument: see [Action.Renamed].
 //
 // Call Effect in package variables. It panics like [Command].
+//
+//go:noinline
 func Effect[S, A any](d *Definition[S], name string, fn func(ctx context.Context, c Caller, id string, arg A) error) *Action[S, A] {
-	a := &Action[S, A]{typeName: d.name, name: name, fn: fn, mustBeOpen: d.mustBeOpen}
-	err := checkDefinition(name, maxOperationName, fn == nil)
+	run := func(ctx context.Context, c Caller, id string, arg any) error { return fn(ctx, c, id, *arg.(*A)) }
+	return &Action[S, A]{d.core.addEffect(name, typeAt((*A)(nil)), fn == nil, run)}
+}
+
+func (d *definition) addEffect(
+	name string, argument reflect.Type, missing bool, fn func(context.Context, Caller, string, any) error,
+) *effect {
+	a := &effect{typeName: d.name, name: name, fn: fn, mustBeOpen: d.mustBeOpen}
+	err := checkDefinition(name, maxOperationName, missing)
 	if err == nil {
-		if a.argument, err = codec.New(reflect.TypeFor[A](), false); err != nil {
+		if a.argument, err = codec.New(argument, false); err != nil {
 			err = fmt.Errorf("the argument cannot be encoded: %w", err)
 		}
 	}
@@ -62,12 +74,16 @@ func Effect[S, A any](d *Definition[S], name string, fn func(ctx context.Context
 //
 // Call it where the action is defined. It returns a, and panics if d is not positive or the type is in use.
 func (a *Action[S, A]) Timeout(d time.Duration) *Action[S, A] {
+	a.core.setTimeout(d)
+	return a
+}
+
+func (a *effect) setTimeout(d time.Duration) {
 	a.mustBeOpen()
 	if d <= 0 {
 		panic(fmt.Sprintf("group: effect %q of type %q: Timeout is %s: give a positive duration", a.name, a.typeName, d))
 	}
 	a.timeout = d
-	return a
 }
 
 // Do starts the action after this command is committed. Call it inside a command, with its Meta. key tells the effects of an
@@ -75,11 +91,13 @@ func (a *Action[S, A]) Timeout(d time.Duration) *Action[S, A] {
 //
 // A group can have 10 000 pending effects, with 64 MiB of arguments. The error for more is [ErrTooManyPending]. A key has at most
 // 200 bytes.
-func (a *Action[S, A]) Do(meta Meta, key string, arg A) error {
+func (a *Action[S, A]) Do(meta Meta, key string, arg A) error { return a.core.do(&meta, key, &arg) }
+
+func (a *effect) do(meta *Meta, key string, arg any) error {
 	if err := checkPending(meta, a.typeName, key); err != nil {
 		return fmt.Errorf("effect %s: %w", a.name, err)
 	}
-	b, err := a.argument.Under(meta.Rules).Append(nil, &arg)
+	b, err := a.argument.Under(meta.Rules).Append(nil, arg)
 	if err != nil {
 		return meta.cannotEncode(fmt.Errorf("effect %s: %w: %w", a.name, ErrInvalidArgument, err))
 	}
@@ -87,14 +105,16 @@ func (a *Action[S, A]) Do(meta Meta, key string, arg A) error {
 }
 
 // Cancel removes the pending effect with the key, if there is one. It may have acted already. Call it like Do.
-func (a *Action[S, A]) Cancel(meta Meta, key string) {
+func (a *Action[S, A]) Cancel(meta Meta, key string) { a.core.cancel(&meta, key) }
+
+func (a *effect) cancel(meta *Meta, key string) {
 	meta.mustBeInCommand("cancel an effect")
 	meta.command().Outbox.CancelEffect(a.name, key)
 }
 
-func (a *Action[S, A]) attemptLimit() time.Duration { return a.timeout }
+func (a *effect) attemptLimit() time.Duration { return a.timeout }
 
-func (a *Action[S, A]) act(ctx context.Context, c Caller, id string, arg []byte) error {
+func (a *effect) act(ctx context.Context, c Caller, id string, arg []byte) error {
 	v, err := a.readArgument(arg)
 	if err != nil {
 		return err
@@ -111,14 +131,14 @@ func (a *Action[S, A]) act(ctx context.Context, c Caller, id string, arg []byte)
 	return err
 }
 
-func (a *Action[S, A]) argumentToJSON(arg []byte) ([]byte, error) {
+func (a *effect) argumentToJSON(arg []byte) ([]byte, error) {
 	if err := a.check(arg); err != nil {
 		return nil, err
 	}
-	return toJSON[A](a.argument, arg)
+	return toJSON(a.argument, arg)
 }
 
-// action is an Action of any type.
+// An action is an effect or a consumer.
 type action interface {
 	attemptLimit() time.Duration
 	check(arg []byte) error

@@ -67,7 +67,9 @@ type StoredKey struct {
 }
 
 // KeyIn returns an idempotency key that an object of this type stores, for [AtomicallyWithKey]. The key follows the rules of [WithKey].
-func (d *Definition[S]) KeyIn(group, key string) StoredKey {
+func (d *Definition[S]) KeyIn(group, key string) StoredKey { return d.core.keyIn(group, key) }
+
+func (d *definition) keyIn(group, key string) StoredKey {
 	o := calloption.Resolve(append([]CallOption{WithKey(key)}, d.typed...))
 	return StoredKey{key: txfunc.Key{Object: txfunc.Object{Name: group, Type: o.Type, OnDemand: o.OnDemand}, Text: o.Key}}
 }
@@ -110,28 +112,37 @@ func AtomicallyWithKey[R any](ctx context.Context, c Caller, key StoredKey, fn f
 	return atomically(ctx, c, &key, fn)
 }
 
+//go:noinline
 func atomically[R any](ctx context.Context, c Caller, under *StoredKey, fn func(tx Caller) (R, error)) (R, error) {
-	var value, none R
-	var own error
+	var value R
+	err := runFunction(ctx, c, under, &value, func(tx Caller) (err error) { value, err = fn(tx); return err })
+	return value, err
+}
+
+// runFunction is the core of atomically. fn stores its value in the variable that value points to.
+func runFunction(ctx context.Context, c Caller, under *StoredKey, value any, fn func(tx Caller) error) error {
 	var key *txfunc.Key
 	if under != nil {
 		key = &under.key
 	}
-	format, err := formatFor[R](c, key)
+	format, err := formatFor(typeAt(value), c, key)
 	if err != nil {
-		return none, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: fmt.Errorf("%w: %w", ErrInvalidArgument, err)}
+		err = fmt.Errorf("%w: %w", ErrInvalidArgument, err)
+		return &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: err}
 	}
 	if outer, nested := c.(*transaction); nested {
-		if err = outer.attempt.Nest(func() error { value, own = fn(outer); return own }); own != nil {
-			return none, own
+		var own error
+		if err = outer.attempt.Nest(func() error { own = fn(outer); return own }); own != nil {
+			setZero(value)
+			return own
 		}
-		return value, explainAttempt("transaction", "", err)
+		return explainAttempt("transaction", "", err)
 	}
 	f := txfunc.Function{Fleet: functionFleet{c}, Key: key, Watched: true, Body: func(a *txfunc.Attempt) ([]byte, error) {
-		if value, own = fn(&transaction{a, c}); own != nil || format == nil {
+		if own := fn(&transaction{a, c}); own != nil || format == nil {
 			return nil, own
 		}
-		encoded, err := format.Append([]byte(under.request), &value)
+		encoded, err := format.Append([]byte(under.request), value)
 		if err != nil {
 			err = fmt.Errorf("the value of the transaction cannot be stored under its key: %v: %w", err, ErrCannotEncode)
 			return nil, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: err}
@@ -139,26 +150,30 @@ func atomically[R any](ctx context.Context, c Caller, under *StoredKey, fn func(
 		return encoded, nil
 	}}
 	encoded, stored, err := f.Run(ctx)
+	if err != nil || stored {
+		setZero(value)
+	}
 	if err != nil {
-		return none, explainFunction(err)
+		return explainFunction(err)
 	}
 	if stored {
 		encoded, same := under.value(encoded)
 		if !same {
-			return none, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: ErrKeyReused}
+			return &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: ErrKeyReused}
 		}
-		if value = none; format.Decode(encoded, &value) != nil {
-			return none, lostResult{fmt.Errorf("the transaction was applied before, but its stored value is no %s", reflect.TypeFor[R]())}
+		if format.Decode(encoded, value) != nil {
+			setZero(value)
+			return lostResult{fmt.Errorf("the transaction was applied before, but its stored value is no %s", typeAt(value))}
 		}
 	}
-	return value, nil
+	return nil
 }
 
 // valueFormats has a *codec.Codec for each reflect.Type that a key has stored.
 var valueFormats sync.Map
 
 // formatFor returns the codec for the value under a key, or nil if there is no key.
-func formatFor[R any](c Caller, key *txfunc.Key) (*codec.Codec, error) {
+func formatFor(t reflect.Type, c Caller, key *txfunc.Key) (*codec.Codec, error) {
 	_, nested := c.(*transaction)
 	switch {
 	case key == nil:
@@ -168,7 +183,6 @@ func formatFor[R any](c Caller, key *txfunc.Key) (*codec.Codec, error) {
 	case nested:
 		return nil, errors.New("a nested transaction cannot have a key: give it to the outermost one")
 	}
-	t := reflect.TypeFor[R]()
 	if known, ok := valueFormats.Load(t); ok {
 		return known.(*codec.Codec), nil
 	}

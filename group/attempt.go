@@ -34,7 +34,7 @@ func AttemptOf(ctx context.Context) Attempt { return Attempt(typedef.AttemptOf(c
 // Until the command is committed, the effect is pending and can be tried again, for example by the next leader. The attempt counts as an ordinary failure if the
 // command fails in an object, if a member's build lacks it in a state machine, if it belongs to another type, or until an upgrade from release 3 is complete. In a state
 // machine, an error of the command is only logged.
-func (o *Operation[S, A, R]) GiveUp(arg A) error { return o.endEffect(&arg, false) }
+func (o *Operation[S, A, R]) GiveUp(arg A) error { return o.core.endEffect(&arg, false) }
 
 // Finish hands the result of an [Effect] to this command. The function of the effect must return what Finish returns.
 // Its group then removes the effect and runs the command, both in one step.
@@ -48,12 +48,12 @@ func (o *Operation[S, A, R]) GiveUp(arg A) error { return o.endEffect(&arg, fals
 // The rules of [Operation.GiveUp] apply: the command is applied exactly once, and not at all if the effect was
 // canceled or replaced. If the command returns an error in an object, the effect runs again with the same id. So let
 // the command record a result that it cannot use, instead of rejecting it.
-func (o *Operation[S, A, R]) Finish(arg A) error { return o.endEffect(&arg, true) }
+func (o *Operation[S, A, R]) Finish(arg A) error { return o.core.endEffect(&arg, true) }
 
 // Finish is [Operation.Finish] without an argument.
-func (o *Operation0[S, R]) Finish() error { return o.with.Finish(None{}) }
+func (o *Operation0[S, R]) Finish() error { return o.core.endEffect(&None{}, true) }
 
-func (o *Operation[S, A, R]) endEffect(arg *A, finished bool) error {
+func (o *operation) endEffect(arg any, finished bool) error {
 	end := &typedef.GiveUp{Type: o.definition.name, Command: appendOperation(nil, o.info.Name), Finished: finished}
 	if o.info.Query {
 		return fmt.Errorf("%v: %w: it is a query", end, ErrInvalidArgument)

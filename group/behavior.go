@@ -27,44 +27,46 @@ import (
 // Call it in package variables. It panics for another number. It returns d. A [Type] that wraps a Definition must embed it, or its groups
 // never switch.
 func (d *Definition[S]) Behavior(n int) *Definition[S] {
+	d.core.setBehavior(n)
+	return d
+}
+
+func (d *definition) setBehavior(n int) {
 	d.mustBeOpen()
 	if n < 1 || n > math.MaxInt32 {
 		panic(fmt.Sprintf("group: type %q: Behavior is %d: give 1 to %d", d.name, n, math.MaxInt32))
 	}
 	d.behavior = n
-	return d
 }
 
 func init() {
 	typedef.Of = func(t typedef.Named) typedef.Definition {
-		if d, ok := t.(interface{ typedDefinition() typedef.Definition }); ok {
-			return d.typedDefinition()
+		if d := definitionOf(t); d != nil {
+			return d
 		}
 		return nil
 	}
 }
 
-func (d *Definition[S]) typedDefinition() typedef.Definition { return (*typedDefinition[S])(d) }
-
-func (t *typedDefinition[S]) Behavior() int { return t.behavior }
+func (d *definition) Behavior() int { return d.behavior }
 
 // versionField stands for the version of the state among its fields. The fields of different versions have nothing to do with each other.
 func versionField(version int) string { return "#" + strconv.Itoa(version) }
 
-func (t *typedDefinition[S]) Fields() []string {
-	if t.codec == nil {
+func (d *definition) Fields() []string {
+	if d.codec == nil {
 		return nil
 	}
-	return append(t.codec.Fields(), versionField(t.version))
+	return append(d.codec.Fields(), versionField(d.version))
 }
 
 // KeepFields implements typedef.Machine.
-func (m *stateMachine[S]) KeepFields(keep func(path string) bool) error {
+func (m *stateMachine) KeepFields(keep func(path string) bool) error {
 	d := m.definition
 	if d.codec == nil || !keep(versionField(d.version)) {
 		return nil
 	}
-	state := new(S)
+	state := d.state.zero()
 	lacks, err := d.codec.CopyFields(state, m.current(), keep)
 	if lacks && err == nil {
 		m.state, err = state, rebuild(state)
@@ -73,7 +75,7 @@ func (m *stateMachine[S]) KeepFields(keep func(path string) bool) error {
 }
 
 // Unknown implements typedef.Machine.
-func (m *stateMachine[S]) Unknown() (unknown, missing []string) {
+func (m *stateMachine) Unknown() (unknown, missing []string) {
 	if m.dropped == nil {
 		return nil, nil
 	}

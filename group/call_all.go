@@ -33,38 +33,54 @@ var errNotSent = errors.New("it was not sent, because an earlier one of the same
 // Each command is applied at most once and fails alone, as with [Operation.Call]. They may be applied in another order, and with
 // those of others between them. CallAll sends up to 1000 at a time. If one of them gets no answer, it does not send the next
 // 1000. It refuses queries.
+//
+//go:noinline
 func (o *Operation[S, A, R]) CallAll(ctx context.Context, c Caller, group string, args []A, opts ...CallOption) []Result[R] {
 	results := make([]Result[R], len(args))
+	o.core.callAll(ctx, c, group, len(args), opts, func(i int) oneCall {
+		return oneCall{&args[i], &results[i].Value, &results[i].Err}
+	})
+	return results
+}
+
+// oneCall points to the argument, the result and the error of one command of CallAll.
+type oneCall struct {
+	arg, result any
+	err         *error
+}
+
+func (o *operation) callAll(
+	ctx context.Context, c Caller, group string, count int, opts []CallOption, call func(i int) oneCall,
+) {
 	var stopped error // why nothing more is sent
 	if o.info.Query {
 		stopped = fmt.Errorf("%s of group %q is a query, and CallAll takes only commands: %w", o.info.Name, group, ErrInvalidArgument)
 	}
 	opts = slices.Concat(opts, o.options())
 	var commands [][]byte
-	var at []int // of each command, its place in args
-	for next := 0; next < len(args); {
+	var at []int // of each command, its place among the arguments
+	for next := 0; next < count; {
 		if stopped != nil {
-			results[next].Err = stopped
+			*call(next).err = stopped
 			next++
 			continue
 		}
 		commands, at = commands[:0], at[:0]
-		for bytes := 0; next < len(args) && len(commands) < togetherCommands && bytes < togetherBytes; next++ {
-			b, err := o.encode(group, &args[next])
+		for bytes := 0; next < count && len(commands) < togetherCommands && bytes < togetherBytes; next++ {
+			b, err := o.encode(group, call(next).arg)
 			if err != nil {
-				results[next].Err = err
+				*call(next).err = err
 				continue
 			}
 			commands, at = append(commands, b), append(at, next)
 			bytes += len(b)
 		}
 		for i, answer := range c.Commands(ctx, group, commands, opts...) {
-			r := &results[at[i]]
-			r.Value, r.Err = o.decode(group, answer.Value, answer.Err)
+			r := call(at[i])
+			*r.err = o.decode(group, answer.Value, answer.Err, r.result)
 			if answer.Err != nil && OutcomeOf(answer.Err) != Final {
 				stopped = &CallError{Op: "command", Group: group, Outcome: NotProposed, Err: errNotSent}
 			}
 		}
 	}
-	return results
 }

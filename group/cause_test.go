@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"errors"
@@ -6,13 +6,20 @@ import (
 	"strings"
 	"testing"
 
+	. "github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 )
+
+// finderOf returns a function that says which registered error a caller finds in the text of an error.
+func finderOf(registered ...error) func(text string) error {
+	fail := failing(registered...)
+	return func(text string) error { return errors.Unwrap(fail(&MachineError{Text: text})) }
+}
 
 func TestARegisteredErrorIsFoundAmongContextAndDetails(t *testing.T) {
 	poor, closed := errors.New("poor"), errors.New("closed")
 	reserved := errors.New(`"x" is reserved`)
-	d := Define("wallet", func() *int { return new(int) }).Errors(poor, closed, reserved)
+	sentinelOf := finderOf(poor, closed, reserved)
 	for text, want := range map[string]error{
 		"poor": poor, "pay: poor": poor, "poor: need 5": poor, "pay: poor: need 5": poor, "closed: poor": poor, "too poor": nil, "poorly: need 5": nil,
 		`title "poor"`: nil, `title "a: poor"`: nil, `title "a: poor: b" is odd`: nil, `title"a: poor: b"`: nil, "title `a: poor: b`": nil,
@@ -22,7 +29,7 @@ func TestARegisteredErrorIsFoundAmongContextAndDetails(t *testing.T) {
 		`5" screen "a" 7": poor: "`: nil, `1"a" 2"b: poor: c"`: nil, "7`a: poor: b`": nil,
 		`an open " mark: poor: b`: poor, `open: "x" is reserved: twice`: reserved, `open "a: \"x\" is reserved: b"`: nil,
 	} {
-		if got := d.sentinelOf(text); got != want {
+		if got := sentinelOf(text); got != want {
 			t.Errorf("%q stands for %v, want %v", text, got, want)
 		}
 	}
@@ -43,14 +50,14 @@ func FuzzQuotedTextIsNoRegisteredError(f *testing.F) {
 		f.Add(typed)
 	}
 	poor := errors.New("poor")
-	d := Define("wallet", func() *int { return new(int) }).Errors(poor)
+	sentinelOf := finderOf(poor)
 	f.Fuzz(func(t *testing.T, typed string) {
 		for _, format := range []string{"%q", "title %+q is odd", "title=%#q: odd", `5" title %q and %[1]q`, "v2%q", `5" title v2%q v3%[1]q`} {
 			quoted := fmt.Sprintf(format, typed)
-			if text := quote.Shorten(quoted, 64<<10); d.sentinelOf(text) != nil {
+			if text := quote.Shorten(quoted, 64<<10); sentinelOf(text) != nil {
 				t.Errorf("%.200s matches", text)
 			}
-			if text := quote.Shorten(quoted+": poor: need 5", 64<<10); d.sentinelOf(text) != poor {
+			if text := quote.Shorten(quoted+": poor: need 5", 64<<10); sentinelOf(text) != poor {
 				t.Errorf("%.200s does not match", text)
 			}
 		}

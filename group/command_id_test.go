@@ -1,9 +1,10 @@
-package group
+package group_test
 
 import (
 	"strings"
 	"testing"
 
+	. "github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
 )
 

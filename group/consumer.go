@@ -13,11 +13,17 @@ import (
 )
 
 // A Consumer passes the items of a stream to a function, see [Consume].
-type Consumer[T any] struct {
-	of      *StreamOf[T]
-	fn      func(context.Context, Caller, string, []Item[T]) error
+type Consumer[T any] struct{ core *consumer }
+
+// consumer is the core of a Consumer.
+type consumer struct {
+	of      *stream
+	fn      consumerFunc
 	timeout time.Duration
 }
+
+// A consumerFunc gives the program's function a copy of the items, which it may reorder.
+type consumerFunc func(ctx context.Context, c Caller, group string, items []Item[any]) error
 
 // Consume has fn called with the items of each object's stream, in order, up to 1 024 at a time: for an export or a webhook. fn runs on the node that leads
 // the group. The object stores how far fn has got, and never trims beyond that. A consumer that a later build adds begins with the oldest item that is
@@ -34,24 +40,41 @@ type Consumer[T any] struct {
 // that command, it fails with [ErrTooManyPending]. The command's own items do not count for that limit.
 //
 // Call Consume in package variables. It panics like [Stream], if the type has an effect or consumer of this name, or if the stream has 16 consumers.
+//
+//go:noinline
 func Consume[T any](s *StreamOf[T], name string, fn func(ctx context.Context, c Caller, group string, items []Item[T]) error) *Consumer[T] {
-	s.must(checkDefinition(name, maxTableName, fn == nil))
+	run := func(ctx context.Context, c Caller, group string, items []Item[any]) error {
+		typed := make([]Item[T], len(items))
+		for i, item := range items {
+			typed[i] = typedItem[T](item)
+		}
+		return fn(ctx, c, group, typed)
+	}
+	return &Consumer[T]{s.core.addConsumer(name, fn == nil, run)}
+}
+
+func (s *stream) addConsumer(name string, missing bool, fn consumerFunc) *consumer {
+	s.must(checkDefinition(name, maxTableName, missing))
 	s.must(checkFree(name, s.hasPart(name) || s.actions[name] != nil, len(s.table.Consumers), tables.MaxIndexes))
-	c := &Consumer[T]{of: s, fn: fn}
+	c := &consumer{of: s, fn: fn}
 	s.table.Consumers, s.actions[name] = append(s.table.Consumers, name), c
 	return c
 }
 
 // Timeout is [Action.Timeout] for each call of the function. It returns c.
 func (c *Consumer[T]) Timeout(d time.Duration) *Consumer[T] {
+	c.core.setTimeout(d)
+	return c
+}
+
+func (c *consumer) setTimeout(d time.Duration) {
 	if c.of.mustBeOpen(); d <= 0 {
 		c.of.must(fmt.Errorf("the Timeout of a consumer is %s: give a positive duration", d))
 	}
 	c.timeout = d
-	return c
 }
 
-func (c *Consumer[T]) attemptLimit() time.Duration { return c.timeout }
+func (c *consumer) attemptLimit() time.Duration { return c.timeout }
 
 // SkipItem returns an error with which the function of a [Consumer] skips one item of those that it was given. It may be wrapped. The function is then
 // called again at once with all the other items, also with those before the skipped one, since it may not have stored them.
@@ -70,12 +93,12 @@ func (s skipItem) Error() string {
 }
 
 // decode returns the items of a batch, unless this build cannot read all of them whole.
-func (c *Consumer[T]) decode(arg []byte) ([]Item[T], error) {
+func (c *consumer) decode(arg []byte) ([]Item[any], error) {
 	batch, err := tables.DecodeBatch(arg)
 	if err == nil && batch.Stream != "" && batch.Stream != c.of.table.Name {
 		err = tables.ErrOtherStream(batch.Stream)
 	}
-	items := make([]Item[T], len(batch.Items))
+	items := make([]Item[any], len(batch.Items))
 	for i := 0; i < len(items) && err == nil; i++ {
 		items[i], err = c.decodeItem(batch.Items[i])
 	}
@@ -86,7 +109,7 @@ func (c *Consumer[T]) decode(arg []byte) ([]Item[T], error) {
 }
 
 // decodeItem recovers, since a migration runs here outside of any call.
-func (c *Consumer[T]) decodeItem(stored tables.Item) (item Item[T], err error) {
+func (c *consumer) decodeItem(stored tables.Item) (item Item[any], err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("item %s: %v: %w", Position(stored.Position), p, ErrPanicked)
@@ -95,12 +118,12 @@ func (c *Consumer[T]) decodeItem(stored tables.Item) (item Item[T], err error) {
 	return c.of.decodeItem(stored, true)
 }
 
-func (c *Consumer[T]) check(arg []byte) error {
+func (c *consumer) check(arg []byte) error {
 	_, err := c.decode(arg)
 	return err
 }
 
-func (c *Consumer[T]) argumentToJSON(arg []byte) ([]byte, error) {
+func (c *consumer) argumentToJSON(arg []byte) ([]byte, error) {
 	items, err := c.decode(arg)
 	if err != nil {
 		return nil, err
@@ -108,7 +131,7 @@ func (c *Consumer[T]) argumentToJSON(arg []byte) ([]byte, error) {
 	return json.Marshal(items)
 }
 
-func (c *Consumer[T]) act(ctx context.Context, caller Caller, _ string, arg []byte) error {
+func (c *consumer) act(ctx context.Context, caller Caller, _ string, arg []byte) error {
 	items, err := c.decode(arg)
 	if err != nil {
 		return err
@@ -125,11 +148,13 @@ func (c *Consumer[T]) act(ctx context.Context, caller Caller, _ string, arg []by
 }
 
 // deliver calls the function until it skips no further item.
-func (c *Consumer[T]) deliver(ctx context.Context, caller Caller, items []Item[T]) error {
+func (c *consumer) deliver(ctx context.Context, caller Caller, items []Item[any]) error {
 	for len(items) > 0 {
-		err := c.call(ctx, caller, slices.Clone(items)) // the function may reorder them
+		err := c.call(ctx, caller, items)
 		skipped, skips := errors.AsType[skipItem](err)
-		i := slices.IndexFunc(items, func(item Item[T]) bool { return tables.Position(item.Position).Is(tables.Position(skipped)) })
+		i := slices.IndexFunc(items, func(item Item[any]) bool {
+			return tables.Position(item.Position).Is(tables.Position(skipped))
+		})
 		if !skips || i < 0 || ctx.Err() != nil {
 			return err
 		}
@@ -138,7 +163,7 @@ func (c *Consumer[T]) deliver(ctx context.Context, caller Caller, items []Item[T
 	return nil
 }
 
-func (c *Consumer[T]) call(ctx context.Context, caller Caller, items []Item[T]) error {
+func (c *consumer) call(ctx context.Context, caller Caller, items []Item[any]) error {
 	if c.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)

@@ -39,26 +39,32 @@ const (
 //
 // Call it where the command is defined. It returns o. It panics for a query, if the type was not made by
 // [DefineObject], or if a node already uses the type.
-func (o *Operation[S, A, R]) Creates() *Operation[S, A, R] { return o.declareCreation(mayCreate) }
+func (o *Operation[S, A, R]) Creates() *Operation[S, A, R] {
+	o.core.declareCreation(mayCreate)
+	return o
+}
 
 // CreatesNew is [Operation.Creates] for a command that fails with [ErrExists] if its object exists. Of many such
 // calls at the same time, at most one succeeds. A retry with the idempotency key of that call gets its result, and
 // not ErrExists.
-func (o *Operation[S, A, R]) CreatesNew() *Operation[S, A, R] { return o.declareCreation(mustCreate) }
+func (o *Operation[S, A, R]) CreatesNew() *Operation[S, A, R] {
+	o.core.declareCreation(mustCreate)
+	return o
+}
 
 // Creates is [Operation.Creates] without an argument.
 func (o *Operation0[S, R]) Creates() *Operation0[S, R] {
-	o.with.Creates()
+	o.core.declareCreation(mayCreate)
 	return o
 }
 
 // CreatesNew is [Operation.CreatesNew] without an argument.
 func (o *Operation0[S, R]) CreatesNew() *Operation0[S, R] {
-	o.with.CreatesNew()
+	o.core.declareCreation(mustCreate)
 	return o
 }
 
-func (o *Operation[S, A, R]) declareCreation(how creation) *Operation[S, A, R] {
+func (o *operation) declareCreation(how creation) {
 	d := o.definition
 	d.mustBeOpen()
 	switch {
@@ -76,28 +82,25 @@ func (o *Operation[S, A, R]) declareCreation(how creation) *Operation[S, A, R] {
 		c.OnDemand, c.Withheld = nil, c.OnDemand
 		return c
 	}}
-	return o
 }
 
-func (d *Definition[S]) needsCreation() bool { return d.existing != nil }
+func (d *definition) NeedsCreation() bool { return d.existing != nil }
 
-func (t *typedDefinition[S]) NeedsCreation() bool { return (*Definition[S])(t).needsCreation() }
-
-func (t *typedDefinition[S]) MayCreate(operation string) bool {
-	if !t.NeedsCreation() {
+func (d *definition) MayCreate(operation string) bool {
+	if !d.NeedsCreation() {
 		return true
 	}
-	o := t.operations[operation]
+	o := d.operations[operation]
 	return o == nil || !o.needsObject()
 }
 
 // needsObject reports whether the operation fails unless another one has created its object.
-func (o *Operation[S, A, R]) needsObject() bool {
-	return o.definition.needsCreation() && o.creation == neverCreates
+func (o *operation) needsObject() bool {
+	return o.definition.NeedsCreation() && o.creation == neverCreates
 }
 
 // options returns those of every call. A query keeps OnDemand, which lets a watch wait for its object.
-func (o *Operation[S, A, R]) options() []CallOption {
+func (o *operation) options() []CallOption {
 	if o.needsObject() && !o.info.Query {
 		return o.definition.existing
 	}
@@ -106,7 +109,7 @@ func (o *Operation[S, A, R]) options() []CallOption {
 
 // checkExistence returns the error of an operation that must not run. It never refuses a command from the log of a
 // state machine, which all builds must apply alike.
-func (o *Operation[S, A, R]) checkExistence(meta *Meta) error {
+func (o *operation) checkExistence(meta *Meta) error {
 	switch blank := typedef.ViewOf(&meta.slot).Blank; {
 	case blank && o.needsObject():
 		return &typedef.Uncreated{Err: ErrNotFound}
@@ -117,7 +120,7 @@ func (o *Operation[S, A, R]) checkExistence(meta *Meta) error {
 }
 
 // asNotFound gives a call that has found no group the answer of a group in which nothing was created.
-func (o *Operation[S, A, R]) asNotFound(err error) error {
+func (o *operation) asNotFound(err error) error {
 	call, failed := err.(*CallError)
 	if !failed || !o.needsObject() || call.Op == "watch" || call.Outcome != Final || !errors.Is(err, ErrNoGroup) {
 		return err

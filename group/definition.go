@@ -12,16 +12,20 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A Definition is a [Type] whose state is an S. [Command] and [Query] add operations to it. Once the program's package
 // variables are initialized, it is safe for concurrent use.
-type Definition[S any] struct {
+type Definition[S any] struct{ core *definition }
+
+// definition is the core of a Definition. It implements typedef.Definition.
+type definition struct {
 	name            string
 	kept            history.Policy
 	declaresHistory bool
 	refusesAsOf     bool
-	newState        func() *S
+	state           stateType
 	codec           *codec.Codec  // of snapshots; nil if *S is a Snapshotter
 	version         int           // of S, see Migrate
 	typed           []CallOption  // of every call
@@ -36,11 +40,11 @@ type Definition[S any] struct {
 	maxKeys         int           // see KeepKeys
 	leaseDrift      time.Duration // see LeaseDrift
 
-	operations map[string]stateOperation[S]
+	operations map[string]*operation
 	actions    map[string]action
-	migrations map[int]func(r io.Reader, format byte, how *stateReading) (*S, error) // by the version that they read
-	history    codec.History                                                         // of codec and former
-	former     map[int]*codec.Codec                                                  // of the states that they read
+	migrations map[int]migration    // by the version that they read
+	history    codec.History        // of codec and former
+	former     map[int]*codec.Codec // of the states that they read
 	sentinels  []error
 	tables     *tables.Schema // nil if there are none
 	global     globalIndexes
@@ -49,6 +53,40 @@ type Definition[S any] struct {
 	hooks     *Hooks      // see the method Hooks
 	hooksRead atomic.Bool // by a node
 }
+
+// A stateType makes and copies the states of one Go type S.
+type stateType struct {
+	none      any                         // a nil *S
+	construct func() any                  // the program's constructor; nil if it gave none
+	clone     func(state any) (any, bool) // false unless *S is a Cloner
+}
+
+//go:noinline
+func stateTypeOf[S any](construct func() *S) stateType {
+	t := stateType{none: (*S)(nil), clone: func(state any) (any, bool) {
+		if s, ok := state.(Cloner[S]); ok {
+			return s.Clone(), true
+		}
+		return nil, false
+	}}
+	if construct != nil {
+		t.construct = func() any { return construct() }
+	}
+	return t
+}
+
+// zero returns a pointer to a zero state.
+func (t *stateType) zero() any { return newValue(typeAt(t.none)) }
+
+// definitionOf returns the core of the Definition that a type is or embeds, or nil.
+func definitionOf(t typedef.Named) *definition {
+	if d, ok := t.(interface{ definition() *definition }); ok {
+		return d.definition()
+	}
+	return nil
+}
+
+func (d *Definition[S]) definition() *definition { return d.core }
 
 // A Snapshotter is a *S that writes its own snapshots, by the rules of [Machine]. Restore is called on a new state.
 type Snapshotter interface {
@@ -99,14 +137,18 @@ type Rebuilder interface {
 // fields, which fleetctl doctor reports unless they are declared with [Definition.Dropped]. [Migrate] allows other changes of S, and
 // [Definition.Behavior] those of commands.
 func Define[S any](name string, new func() *S) *Definition[S] {
-	d := &Definition[S]{
-		name: name, newState: new, version: 1, typed: []CallOption{ofType(name)},
-		operations: map[string]stateOperation[S]{}, actions: map[string]action{}, migrations: map[int]func(io.Reader, byte, *stateReading) (*S, error){},
+	return &Definition[S]{newDefinition(name, stateTypeOf(new), false)}
+}
+
+func newDefinition(name string, state stateType, object bool) *definition {
+	d := &definition{
+		name: name, state: state, object: object, version: 1, typed: []CallOption{ofType(name)},
+		operations: map[string]*operation{}, actions: map[string]action{}, migrations: map[int]migration{},
 	}
 	d.global.options = func() []CallOption { return d.typed }
-	err := checkDefinition(name, ident.MaxNameBytes, new == nil)
+	err := checkDefinition(name, ident.MaxNameBytes, state.construct == nil)
 	if err == nil {
-		d.codec, err = newStateCodec[S]()
+		d.codec, err = newStateCodec(state.none)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("group: type %q: %v", name, err))
@@ -122,6 +164,11 @@ func Define[S any](name string, new func() *S) *Definition[S] {
 // fmt.Errorf("context: %v: details", err). Text that is quoted with %q never counts.
 // Errors panics for a text that is empty or registered already. It returns d.
 func (d *Definition[S]) Errors(sentinels ...error) *Definition[S] {
+	d.core.addErrors(sentinels)
+	return d
+}
+
+func (d *definition) addErrors(sentinels []error) {
 	d.mustBeOpen()
 	for _, e := range sentinels {
 		text := e.Error()
@@ -132,42 +179,45 @@ func (d *Definition[S]) Errors(sentinels ...error) *Definition[S] {
 	}
 	// The longest match counts.
 	slices.SortStableFunc(d.sentinels, func(a, b error) int { return len(b.Error()) - len(a.Error()) })
-	return d
 }
 
 // TypeName implements [Type].
-func (d *Definition[S]) TypeName() string { return d.name }
+func (d *Definition[S]) TypeName() string { return d.core.name }
 
 // NewMachine implements [Type].
-func (d *Definition[S]) NewMachine() Machine {
+func (d *Definition[S]) NewMachine() Machine { return d.core.newMachine() }
+
+func (d *definition) newMachine() *stateMachine {
 	d.closed.Store(true)
 	if d.object {
 		state, _ := d.tryNewState() // a panic must not stop a member, so it is left to the calls that need this state
-		return &stateMachine[S]{definition: d, state: state}
+		return &stateMachine{definition: d, state: state}
 	}
-	return &stateMachine[S]{definition: d, state: d.newState()}
+	return &stateMachine{definition: d, state: d.state.construct()}
 }
 
 // tryNewState calls the constructor, and turns its panic into an error.
-func (d *Definition[S]) tryNewState() (state *S, err error) {
+func (d *definition) tryNewState() (state any, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("the constructor: %v: %w", p, ErrPanicked)
+			state, err = d.state.none, fmt.Errorf("the constructor: %v: %w", p, ErrPanicked)
 		}
 	}()
-	return d.newState(), nil
+	return d.state.construct(), nil
 }
 
 // mustBeOpen panics once there is a machine: it may be reading the operations, and all replicas must have the same.
-func (d *Definition[S]) mustBeOpen() {
+func (d *definition) mustBeOpen() {
 	if d.closed.Load() {
 		panic(fmt.Sprintf("group: type %q is in use already: define its operations and errors in package variables", d.name))
 	}
 }
 
 // EncodeState returns a state as snapshots hold it, for fleet.WithInitialState.
-func (d *Definition[S]) EncodeState(state *S) ([]byte, error) {
-	m := stateMachine[S]{definition: d, state: state}
+func (d *Definition[S]) EncodeState(state *S) ([]byte, error) { return d.core.encodeState(state) }
+
+func (d *definition) encodeState(state any) ([]byte, error) {
+	m := stateMachine{definition: d, state: state}
 	write, _, err := m.SnapshotInPlace()
 	if err != nil {
 		return nil, err
@@ -179,7 +229,12 @@ func (d *Definition[S]) EncodeState(state *S) ([]byte, error) {
 
 // DecodeState returns the state that EncodeState encoded, or that a snapshot holds. It migrates older versions.
 func (d *Definition[S]) DecodeState(b []byte) (*S, error) {
-	m := stateMachine[S]{definition: d}
+	state, err := d.core.decodeState(b)
+	return state.(*S), err
+}
+
+func (d *definition) decodeState(b []byte) (any, error) {
+	m := stateMachine{definition: d, state: d.state.none}
 	err := m.Restore(bytes.NewReader(b))
 	return m.state, err
 }

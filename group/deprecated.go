@@ -23,24 +23,30 @@ type QueryOp[S, A, R any] = Operation[S, A, R]
 // Name returns the name of the operation.
 //
 // Deprecated: [Operations] lists the names of a type.
-func (o *Operation[S, A, R]) Name() string { return o.info.Name }
+func (o *Operation[S, A, R]) Name() string { return o.core.info.Name }
 
 // Hooks gives the type hooks, in place of any that it has, and returns d. It panics if a node already uses the type.
 //
 // Deprecated: register the result of [WithHooks].
 func (d *Definition[S]) Hooks(h Hooks) *Definition[S] {
+	d.core.setHooks(&h)
+	return d
+}
+
+func (d *definition) setHooks(h *Hooks) {
 	d.mustBeOpen()
 	if d.hooksRead.Load() {
 		panic(fmt.Sprintf("group: type %q is in use already: give it its hooks before a node is opened", d.name))
 	}
-	d.hooks = &h
-	return d
+	d.hooks = h
 }
 
 // GroupHooks returns what [Definition.Hooks] has set, or nil. It is for the engine.
 //
 // Deprecated: see [WithHooks].
-func (d *Definition[S]) GroupHooks() *Hooks {
+func (d *Definition[S]) GroupHooks() *Hooks { return d.core.readHooks() }
+
+func (d *definition) readHooks() *Hooks {
 	d.hooksRead.Store(true)
 	return d.hooks
 }

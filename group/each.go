@@ -55,14 +55,27 @@ type Answer[R any] struct {
 // ([ErrInvalidArgument]), or c is no [Lister] ([errors.ErrUnsupported]). A deadline of ctx is for the whole scan, and a group without
 // a leader can use it up. Without one, each query has the time limit of c.
 func (o *Operation[S, A, R]) Each(ctx context.Context, c Caller, f Filter, arg A, opts ...CallOption) iter.Seq2[Answer[R], error] {
+	return typedAnswers[R](o.core.each(ctx, c, f, &arg, opts))
+}
+
+//go:noinline
+func typedAnswers[R any](all iter.Seq2[Answer[any], error]) iter.Seq2[Answer[R], error] {
+	return func(yield func(Answer[R], error) bool) {
+		all(func(a Answer[any], err error) bool { return yield(Answer[R]{a.Group, valueAt[R](a.Value)}, err) })
+	}
+}
+
+func (o *operation) each(
+	ctx context.Context, c Caller, f Filter, arg any, opts []CallOption,
+) iter.Seq2[Answer[any], error] {
 	// A group that has ended since it was listed must not answer from the state of a new one.
 	opts = slices.Concat(opts, o.definition.typed, []CallOption{func(o calloption.Options) calloption.Options { o.OnDemand = nil; return o }})
-	return func(yield func(Answer[R], error) bool) {
+	return func(yield func(Answer[any], error) bool) {
 		fail := func(err error) error {
 			return fmt.Errorf("%s of each group of type %q: %w", o.info.Name, o.definition.name, err)
 		}
 		lister, lists := c.(Lister)
-		query, err := o.argument.Append(appendOperation(nil, o.info.Name), &arg)
+		query, err := o.argument.Append(appendOperation(nil, o.info.Name), arg)
 		switch {
 		case !o.info.Query:
 			err = fmt.Errorf("%w: it is a command, and Each takes only queries", ErrInvalidArgument)
@@ -74,30 +87,37 @@ func (o *Operation[S, A, R]) Each(ctx context.Context, c Caller, f Filter, arg A
 			err = fmt.Errorf("%w: a %T cannot list groups: use a node, or give it the method of group.Lister", errors.ErrUnsupported, c)
 		}
 		if err != nil {
-			yield(Answer[R]{}, fail(err))
+			yield(Answer[any]{}, fail(err))
 			return
 		}
 		stray.Read(ctx, "") // the queries run on other goroutines
-		source := fanout.Source[R]{
+		source := fanout.Source{
 			List: func(ctx context.Context, after string, limit int) ([]string, error) {
 				page := f
 				page.After = after
 				return lister.GroupNames(ctx, o.definition.name, page, limit)
 			},
-			Ask: func(ctx context.Context, name string) (R, bool, error) {
+			Ask: func(ctx context.Context, name string) ([]byte, bool, error) {
 				answer, err := c.Query(ctx, name, query, opts...)
-				gone := errors.Is(err, ErrNoGroup) || errors.Is(err, ErrWrongType) // before decode: a query may return these itself
+				// This comes before explain, since a query may return these errors itself.
+				gone := errors.Is(err, ErrNoGroup) || errors.Is(err, ErrWrongType)
 				gone = gone || typedef.IsUncreated(err)
-				result, err := o.decode(name, answer, err)
-				return result, !gone, err
+				if err != nil {
+					err = o.explain(err)
+				}
+				return answer, !gone, err
 			},
 			Overloaded: func(err error) bool { return errors.Is(err, ErrOverloaded) },
 		}
 		for a, err := range source.All(ctx, f.After) {
-			if err != nil && a.Group == "" {
+			answer := Answer[any]{Group: a.Group}
+			if err == nil {
+				answer.Value = newValue(o.info.ResultType)
+				err = o.decode(a.Group, a.Value, nil, answer.Value)
+			} else if a.Group == "" {
 				err = fail(err)
 			}
-			if !yield(Answer[R](a), err) {
+			if !yield(answer, err) {
 				return
 			}
 		}
@@ -106,5 +126,5 @@ func (o *Operation[S, A, R]) Each(ctx context.Context, c Caller, f Filter, arg A
 
 // Each is [Operation.Each] without an argument.
 func (o *Operation0[S, R]) Each(ctx context.Context, c Caller, f Filter, opts ...CallOption) iter.Seq2[Answer[R], error] {
-	return o.with.Each(ctx, c, f, None{}, opts...)
+	return typedAnswers[R](o.core.each(ctx, c, f, &None{}, opts))
 }

@@ -15,17 +15,18 @@ import (
 // Every type of objects has a command for the edits and imports of operators. It is none of the type's operations, so no call can name it.
 
 // EditForm implements typedef.Definition.
-func (t *typedDefinition[S]) EditForm(c *edit.Command) (edit.Form, error) {
-	f := edit.Form{Command: c, Codec: t.codec, Type: reflect.TypeFor[S]()}
+func (d *definition) EditForm(c *edit.Command) (edit.Form, error) {
+	f := edit.Form{Command: c, Codec: d.codec, Type: typeAt(d.state.none)}
 	if c.Source != "" {
-		if t.tables == nil || t.tables.Table(c.Source) == nil || t.tables.Table(c.Source).Edit == nil {
+		if d.tables == nil || d.tables.Table(c.Source) == nil || d.tables.Table(c.Source).Edit == nil {
 			return f, tables.LacksTable(c.Source)
 		}
-		rows := t.tables.Table(c.Source).Form
+		rows := d.tables.Table(c.Source).Form
 		f.Codec, f.Type = rows.Codecs[rows.Version], rows.Types[rows.Version]
 	}
 	if f.Codec == nil {
-		return f, fmt.Errorf("%w: the state of type %q writes its own snapshots, so it has no columns", ErrInvalidArgument, t.name)
+		return f, fmt.Errorf("%w: the state of type %q writes its own snapshots, so it has no columns",
+			ErrInvalidArgument, d.name)
 	}
 	switch lacking := f.Lacking(); {
 	case lacking == nil:
@@ -38,7 +39,7 @@ func (t *typedDefinition[S]) EditForm(c *edit.Command) (edit.Form, error) {
 }
 
 // Edit implements typedef.Machine.
-func (m *stateMachine[S]) Edit(shared *tables.Tx, command []byte) ([]byte, error) {
+func (m *stateMachine) Edit(shared *tables.Tx, command []byte) ([]byte, error) {
 	c, err := edit.Decode(command)
 	if err != nil {
 		return nil, err
@@ -66,8 +67,8 @@ func (m *stateMachine[S]) Edit(shared *tables.Tx, command []byte) ([]byte, error
 }
 
 // editState reports whether the state was already as the cells say.
-func (m *stateMachine[S]) editState(f edit.Form, cells []relation.Value) (same bool, err error) {
-	state, first := reflect.ValueOf(m.state).Elem(), m.definition.newState()
+func (m *stateMachine) editState(f edit.Form, cells []relation.Value) (same bool, err error) {
+	state, first := reflect.ValueOf(m.state).Elem(), m.definition.state.construct()
 	before, err := f.Expect(state)
 	if err != nil {
 		return false, err
@@ -95,10 +96,10 @@ func (m *stateMachine[S]) editState(f edit.Form, cells []relation.Value) (same b
 }
 
 // editor implements tables.Table.Edit.
-func (t *TableOf[K, R]) editor(tx *tables.Tx, f edit.Form) func([]relation.Value) (bool, error) {
-	rows, row, zeros := Rows[K, R]{Range[K, R]{tx: tx, of: &t.rowType}}, new(R), make([]relation.Value, len(f.Columns))
+func (t *table) editor(tx *tables.Tx, f edit.Form) func([]relation.Value) (bool, error) {
+	rows, row, zeros := rowRange{tx: tx, of: t}, newValue(t.form.Type()), make([]relation.Value, len(f.Columns))
 	value := reflect.ValueOf(row).Elem()
-	checkKey := f.KeyCheck(func(v reflect.Value) []byte { return t.primary(*v.Addr().Interface().(*R)) })
+	checkKey := f.KeyCheck(func(v reflect.Value) []byte { return t.primary(v.Addr().Interface()) })
 	return func(cells []relation.Value) (same bool, err error) {
 		value.SetZero()
 		if err := f.Set(value, cells); err != nil {
@@ -113,7 +114,7 @@ func (t *TableOf[K, R]) editor(tx *tables.Tx, f edit.Form) func([]relation.Value
 				return false, duplicate
 			}
 		}
-		key := t.primary(*row)
+		key := t.primary(row)
 		if f.Mode == relation.Delete && f.Version == "" { // this build need not be able to read the row
 			found, err := tx.Delete(t.table, key)
 			return !found, err
@@ -129,10 +130,11 @@ func (t *TableOf[K, R]) editor(tx *tables.Tx, f edit.Form) func([]relation.Value
 		case stored == nil:
 			return false, edit.ErrMissing
 		}
-		var extra tables.Extra
-		if *row, extra, err = t.decode(key, stored); err != nil {
+		decoded, extra, err := t.decode(key, stored)
+		if err != nil {
 			return false, tx.Note(err)
 		}
+		value.Set(reflect.ValueOf(decoded).Elem())
 		tx.Decoded(t.table, key, stored, extra)
 		before, err := f.Expect(value)
 		if err != nil {
@@ -147,7 +149,7 @@ func (t *TableOf[K, R]) editor(tx *tables.Tx, f edit.Form) func([]relation.Value
 			return same, err
 		case f.Mode == relation.Insert:
 			return false, edit.ErrTaken
-		case !bytes.Equal(t.primary(*row), key):
+		case !bytes.Equal(t.primary(row), key):
 			return false, errors.New("the row would get another key: give all columns of the key, and change a key with a put and a delete")
 		}
 		return false, rows.put(row, false)

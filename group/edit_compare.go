@@ -9,31 +9,32 @@ import (
 )
 
 // comparer implements tables.Table.Compare. A row that the edit would refuse differs.
-func (t *TableOf[K, R]) comparer(f edit.Form, get func(key []byte) []byte) func([]relation.Value) edit.Difference {
-	row, zeros := new(R), make([]relation.Value, len(f.Columns))
+func (t *table) comparer(f edit.Form, get func(key []byte) []byte) func([]relation.Value) edit.Difference {
+	row, zeros := newValue(t.form.Type()), make([]relation.Value, len(f.Columns))
 	value := reflect.ValueOf(row).Elem()
-	result := func() ([]byte, error) { return t.format.Encode(row, nil) }
+	result := func() ([]byte, error) { return t.form.Encode(row, nil) }
 	return func(cells []relation.Value) edit.Difference {
 		value.SetZero()
 		if f.Set(value, cells) != nil {
 			return edit.Difference{Verdict: relation.Differs}
 		}
-		d := edit.Difference{Verdict: relation.Differs, Key: t.primary(*row)}
+		d := edit.Difference{Verdict: relation.Differs, Key: t.primary(row)}
 		stored := get(d.Key)
 		if stored == nil {
 			d.Verdict = relation.Missing
 			if f.Creates() {
 				d.Result = result
 			}
-			t.countEntries(&d, nil, t.indexKeys(*row))
+			t.countEntries(&d, nil, t.indexKeys(row))
 			return d
 		}
-		var err error
 		d.Stored = len(stored)
-		if *row, _, err = t.decode(d.Key, stored); err != nil {
+		decoded, _, err := t.decode(d.Key, stored)
+		if err != nil {
 			return d
 		}
-		old := t.indexKeys(*row)
+		value.Set(reflect.ValueOf(decoded).Elem())
+		old := t.indexKeys(row)
 		if f.Mode == relation.Delete {
 			t.countEntries(&d, old, nil)
 			return d
@@ -43,21 +44,21 @@ func (t *TableOf[K, R]) comparer(f edit.Form, get func(key []byte) []byte) func(
 			d.Verdict, d.Result = relation.Same, result
 		} else if bad == nil {
 			d.Result = result
-			t.countEntries(&d, old, t.indexKeys(*row))
+			t.countEntries(&d, old, t.indexKeys(row))
 		}
 		return d
 	}
 }
 
-func (t *TableOf[K, R]) indexKeys(row R) (all []tables.KeySet) {
-	for _, indexed := range t.indexes {
-		all = append(all, indexed(row, nil))
+func (t *table) indexKeys(row any) (all []tables.KeySet) {
+	for _, index := range t.indexes {
+		all = append(all, index.all(row, nil))
 	}
 	return all
 }
 
 // countEntries takes the indexKeys before and after a change. One of them is nil if there is no row.
-func (t *TableOf[K, R]) countEntries(d *edit.Difference, before, after []tables.KeySet) {
+func (t *table) countEntries(d *edit.Difference, before, after []tables.KeySet) {
 	countOnlyIn := func(sets, others []tables.KeySet) {
 		for i, set := range sets {
 			for _, key := range set {

@@ -9,7 +9,7 @@ import (
 // This file finds registered errors in the text of an error, for operations that format them with %v.
 
 // sentinelOf returns the registered error that a text stands for, or nil. One at the end of the text is preferred.
-func (d *Definition[S]) sentinelOf(text string) error {
+func (d *definition) sentinelOf(text string) error {
 	if len(d.sentinels) == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	. "github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 )
 
@@ -46,8 +47,7 @@ func TestIsTemporary(t *testing.T) {
 	returned := func(errs ...error) *MachineError {
 		return errorid.Attach(&MachineError{}, errorid.Of(errors.Join(errs...)))
 	}
-	ofMachine := returned(ErrNoSpace)
-	ofMachine.keepsChanges = true
+	ofMachine := failing()(returned(ErrNoSpace))
 	for i, c := range []struct {
 		err  error
 		want bool

@@ -220,12 +220,12 @@ func ExampleOutcomeOf() {
 	// unknown true
 }
 
-// Timer has a command that needs the time. It must use the time in Meta, not the clock.
-type Timer struct{ Started time.Time }
+// Stopwatch has a command that needs the time. It must use the time in Meta, not the clock.
+type Stopwatch struct{ Started time.Time }
 
 func ExampleCommand0WithMeta() {
-	timers := group.Define("timer", func() *Timer { return new(Timer) })
-	start := group.Command0WithMeta(timers, "start", func(meta group.Meta, t *Timer) (time.Time, error) {
+	timers := group.Define("timer", func() *Stopwatch { return new(Stopwatch) })
+	start := group.Command0WithMeta(timers, "start", func(meta group.Meta, t *Stopwatch) (time.Time, error) {
 		t.Started = meta.Time
 		return t.Started, nil
 	})

@@ -54,11 +54,17 @@ func (p *Position) UnmarshalText(text []byte) (err error) {
 
 // Read is [StreamItems.Read] as a query to a group.
 func (s *StreamOf[T]) Read(ctx context.Context, c Caller, group string, after Position, limit int, opts ...CallOption) (Items[T], error) {
-	items, err := s.read(ctx, c, group, readItems{after, limit}, opts...)
-	if errors.Is(err, ErrNotFound) && after != (Position{}) {
+	var items Items[T]
+	err := s.core.query(ctx, c, group, readItems{after, limit}, &items, opts)
+	return items, err
+}
+
+func (s *stream) query(ctx context.Context, c Caller, group string, r readItems, items any, opts []CallOption) error {
+	err := s.read.call(ctx, c, group, &r, items, opts)
+	if errors.Is(err, ErrNotFound) && r.After != (Position{}) {
 		err = fmt.Errorf("%w: %w", err, ErrStreamBroken)
 	}
-	return items, err
+	return err
 }
 
 // Follow yields the items after a position, each once and in order, and then waits for new ones. It goes on through changes of the leader. It reads a
@@ -76,7 +82,19 @@ func (s *StreamOf[T]) Read(ctx context.Context, c Caller, group string, after Po
 // because the object has ended, or a restore or recovery has set it back. The last items before such an end may not arrive. Other errors are those
 // of [Operation.Watch] and [Operation.Call]; after them, follow again from the last position.
 func (s *StreamOf[T]) Follow(ctx context.Context, c Caller, group string, after Position) iter.Seq2[Item[T], error] {
-	return follow(s.watch(ctx, c, group, None{}), after, func(after Position) (Items[T], error) { return s.Read(ctx, c, group, after, 0) })
+	return follow[T](s.core.follower(ctx, c, group), after)
+}
+
+// A follower has the two queries with which a stream is followed.
+type follower struct {
+	ends iter.Seq2[Position, error]
+	read func(after Position, items any) error // into an *Items
+}
+
+func (s *stream) follower(ctx context.Context, c Caller, group string) follower {
+	return follower{typedWatch[Position](ctx, c, s.last, group, &None{}), func(after Position, items any) error {
+		return s.query(ctx, c, group, readItems{After: after}, items, nil)
+	}}
 }
 
 // FollowJSON is [StreamOf.Follow] for the stream with a name, with the values in JSON. The error is [ErrUnknownOperation] if the type has no such stream.
@@ -92,52 +110,80 @@ func FollowJSON(ctx context.Context, c Caller, t Type, group, stream string, aft
 			}
 		}
 	}
-	return follow(ends, after, func(after Position) (page Items[json.RawMessage], err error) {
+	read := func(after Position, items any) error {
 		text, err := CallJSON(ctx, c, t, group, stream+readSuffix, fmt.Appendf(nil, `{"after":%q}`, after), true)
 		if err == nil {
-			err = json.Unmarshal(text, &page)
+			err = json.Unmarshal(text, items)
 		}
-		return page, err
-	})
+		return err
+	}
+	return follow[json.RawMessage](follower{ends, read}, after)
 }
 
-// follow reads up to each end of a stream that it hears of. All followers of a stream share the watch that yields these.
-func follow[T any](ends iter.Seq2[Position, error], from Position, read func(after Position) (Items[T], error)) iter.Seq2[Item[T], error] {
+//go:noinline
+func follow[T any](f follower, from Position) iter.Seq2[Item[T], error] {
+	read := func(after Position) (itemPage, error) {
+		page := new(Items[T])
+		err := f.read(after, page)
+		return itemPage{page, page.Next, len(page.Items) == 0}, err
+	}
 	return func(yield func(Item[T], error) bool) {
-		after := from
-		for end, err := range ends {
-			// An end below the position is either late, or the stream was set back. One read tells.
-			for more := end != after; more && err == nil; more = after.Number < end.Number {
-				var page Items[T]
-				if page, err = readToward(end, after, read); err != nil {
-					break
-				}
-				for _, item := range page.Items {
-					if !yield(item, nil) {
-						return
-					}
-				}
-				if after = page.Next; len(page.Items) == 0 {
-					break
+		err := followPages(f.ends, from, read, func(page any) bool {
+			for _, item := range page.(*Items[T]).Items {
+				if !yield(item, nil) {
+					return false
 				}
 			}
-			if matchesAny(err, ErrNoGroup, ErrNotFound) && !errors.Is(err, ErrStreamBroken) && after != (Position{}) {
-				err = fmt.Errorf("%w: %w", err, ErrStreamBroken)
-			}
-			if err != nil {
-				yield(Item[T]{}, err)
-				return
-			}
+			return true
+		})
+		if err != nil {
+			yield(Item[T]{}, err)
 		}
 	}
 }
 
+// An itemPage is an *Items, with what followPages must know about it.
+type itemPage struct {
+	items any
+	next  Position
+	empty bool
+}
+
+// followPages reads up to each end of a stream that it hears of. All followers of a stream share the watch that yields
+// these.
+func followPages(
+	ends iter.Seq2[Position, error], after Position, read func(Position) (itemPage, error), yield func(items any) bool,
+) error {
+	for end, err := range ends {
+		// An end below the position is either late, or the stream was set back. One read tells.
+		for more := end != after; more && err == nil; more = after.Number < end.Number {
+			var page itemPage
+			if page, err = readToward(end, after, read); err != nil {
+				break
+			}
+			if !yield(page.items) {
+				return nil
+			}
+			if after = page.next; page.empty {
+				break
+			}
+		}
+		if matchesAny(err, ErrNoGroup, ErrNotFound) && !errors.Is(err, ErrStreamBroken) && after != (Position{}) {
+			err = fmt.Errorf("%w: %w", err, ErrStreamBroken)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // readToward reads after a position. One before the first item fits every incarnation, so there the end must show whether the stream has broken.
-func readToward[T any](end, after Position, read func(after Position) (Items[T], error)) (Items[T], error) {
+func readToward(end, after Position, read func(after Position) (itemPage, error)) (itemPage, error) {
 	page, err := read(after)
-	if err == nil && after.Number == 0 && end.Number > 0 && page.Next.Incarnation != end.Incarnation {
+	if err == nil && after.Number == 0 && end.Number > 0 && page.next.Incarnation != end.Incarnation {
 		if _, gone := read(end); gone != nil && !errors.Is(gone, ErrTrimmed) {
-			return Items[T]{}, gone
+			return itemPage{}, gone
 		}
 	}
 	return page, err

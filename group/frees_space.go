@@ -6,15 +6,17 @@ package group
 //
 // Call it in package variables. It panics for a query, or if a node already uses the type. It returns o.
 func (o *Operation[S, A, R]) FreesSpace() *Operation[S, A, R] {
+	o.core.declareFreesSpace()
+	return o
+}
+
+func (o *operation) declareFreesSpace() {
 	if o.info.Query {
 		panic("group: query " + o.info.Name + " changes nothing, so it frees no space")
 	}
 	o.definition.mustBeOpen()
 	o.frees = true
-	return o
 }
-
-func (o *Operation[S, A, R]) freesSpace() bool { return o.frees }
 
 // spaceFreer is a [Type] that knows which of its commands make the state smaller.
 type spaceFreer interface {
@@ -23,10 +25,12 @@ type spaceFreer interface {
 
 // FreesSpace reports whether an encoded command is of an operation that was declared with [Operation.FreesSpace]. Nodes call it. Any
 // other [Type] may have this method too.
-func (d *Definition[S]) FreesSpace(command []byte) bool {
+func (d *Definition[S]) FreesSpace(command []byte) bool { return d.core.freesSpace(command) }
+
+func (d *definition) freesSpace(command []byte) bool {
 	name, _, err := splitOperation(command)
-	o, ok := d.operations[string(name)].(interface{ freesSpace() bool })
-	return err == nil && ok && o.freesSpace()
+	o := d.operations[string(name)]
+	return err == nil && o != nil && o.frees
 }
 
 func (t hookedType) FreesSpace(command []byte) bool {

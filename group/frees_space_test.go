@@ -1,6 +1,12 @@
-package group
+package group_test
 
-import "testing"
+import (
+	"testing"
+
+	. "github.com/raftfleet/raftfleet/group"
+)
+
+type spaceFreer interface{ FreesSpace(command []byte) bool }
 
 func TestOnlyDeclaredCommandsFreeSpace(t *testing.T) {
 	d := Define("shelf", func() *[]int { return new([]int) })

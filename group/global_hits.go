@@ -10,19 +10,20 @@ import (
 )
 
 // decodeHits returns the hits whose rows still have their keys.
-func (x *GlobalIndexOf[K, R]) decodeHits(
+func (x *globalIndex) decodeHits(
 	ctx context.Context, c Caller, read *globalindex.Read, found []globalindex.Hit,
-) ([]Hit[R], error) {
-	var newer *globalindex.NewerReader[R]
-	hits := make([]Hit[R], 0, len(found))
+) ([]Hit[any], error) {
+	var newer *globalindex.NewerReader
+	hits := make([]Hit[any], 0, len(found))
 	for _, h := range found {
-		row, keys, unreadable := x.decode(h.Value)
-		hasKey := keys.Has(h.Place.Key)
+		var row any
+		var hasKey bool
+		unreadable := x.decode(h.Value, func(decoded any) { row, hasKey = decoded, x.keys.finds(decoded, h.Place.Key) })
 		if unreadable != nil {
 			if newer == nil {
 				newer = x.newerReader(ctx, c)
 			}
-			decoded, reading, err := newer.Read(h.Value, func(row R) bool { return x.keysOf(row).Has(h.Place.Key) })
+			decoded, reading, err := newer.Read(h.Value, func(row any) bool { return x.keys.finds(row, h.Place.Key) })
 			if err != nil {
 				return nil, err
 			}
@@ -32,7 +33,7 @@ func (x *GlobalIndexOf[K, R]) decodeHits(
 			row, hasKey = decoded, reading == globalindex.HasKey
 		}
 		if hasKey {
-			hits = append(hits, Hit[R]{h.Place.Object, row})
+			hits = append(hits, Hit[any]{h.Place.Object, row})
 		} else if x.spec.Unique {
 			return nil, indexFailure(read, Final,
 				fmt.Errorf("this build gives a row of object %q another key: give the index a new Version: %w",
@@ -42,15 +43,15 @@ func (x *GlobalIndexOf[K, R]) decodeHits(
 	return hits, nil
 }
 
-func (x *GlobalIndexOf[K, R]) newerReader(ctx context.Context, c Caller) *globalindex.NewerReader[R] {
-	return &globalindex.NewerReader[R]{Source: x.stored, Ask: func(fresh bool) (globalindex.RowForm, error) {
+func (x *globalIndex) newerReader(ctx context.Context, c Caller) *globalindex.NewerReader {
+	return &globalindex.NewerReader{Source: x.stored, Ask: func(fresh bool) (globalindex.RowForm, error) {
 		written, err := x.describe(ctx, c, fresh)
 		return written.Rows, err
 	}}
 }
 
 // shapeIn returns the shape under which a fleet knows the index. Few indexes have more than one to choose from.
-func (x *GlobalIndexOf[K, R]) shapeIn(ctx context.Context, c Caller) (globalindex.Shape, error) {
+func (x *globalIndex) shapeIn(ctx context.Context, c Caller) (globalindex.Shape, error) {
 	d := x.declared()
 	if len(d.Same) == 0 {
 		return d.Shape, nil
@@ -67,7 +68,7 @@ func (x *GlobalIndexOf[K, R]) shapeIn(ctx context.Context, c Caller) (globalinde
 }
 
 // describe asks how the fleet has recorded the index. The answer has no data, so it is no part of a transaction.
-func (x *GlobalIndexOf[K, R]) describe(ctx context.Context, c Caller, fresh bool) (globalindex.Written, error) {
+func (x *globalIndex) describe(ctx context.Context, c Caller, fresh bool) (globalindex.Written, error) {
 	if tx, inside := c.(*transaction); inside {
 		ctx, c = stray.Own(ctx), tx.outside
 	}

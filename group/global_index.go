@@ -17,20 +17,18 @@ import (
 
 // A GlobalIndexOf finds rows or states of type R in all objects of a type, by a key of type K. As a [GlobalRange], it has all of them. It is safe for
 // concurrent use.
-type GlobalIndexOf[K, R any] struct {
-	GlobalRange[K, R]
+type GlobalIndexOf[K, R any] struct{ GlobalRange[K, R] }
 
-	source  indexSource[R]
+// globalIndex is the core of a GlobalIndexOf.
+type globalIndex struct {
+	source  indexSource
 	spec    globalindex.Spec
 	version int
 	since   int // see SameKeysSince; 0 if it was not called
-	format  *tables.KeyFormat[K]
-	key     func(R) K // nil if there is multi
-	multi   func(R) []K
-	where   func(R) bool // nil for all rows
+	keys    *rowKeys
 	// declared is first called when the type is in use, and all options are known.
 	declared func() *globalindex.Declared
-	stored   *globalindex.Source[R] // set by declared
+	stored   *globalindex.Source // set by declared
 }
 
 // globalIndexes are those of one type.
@@ -43,8 +41,8 @@ type globalIndexes struct {
 }
 
 // GlobalIndexes serves globalindex.Of.
-func (t *typedDefinition[S]) GlobalIndexes() []*globalindex.Declared {
-	g := &t.global
+func (d *definition) GlobalIndexes() []*globalindex.Declared {
+	g := &d.global
 	g.once.Do(func() {
 		for _, declared := range g.each {
 			g.declared = append(g.declared, declared())
@@ -71,12 +69,12 @@ func (t *typedDefinition[S]) GlobalIndexes() []*globalindex.Declared {
 //
 // Call GlobalIndex in package variables. It panics like [Table], and if the type has 16 global indexes or one of this name.
 func GlobalIndex[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K) *GlobalIndexOf[K, R] {
-	return addGlobalIndex(t.indexSource(), name, &GlobalIndexOf[K, R]{key: key})
+	return &GlobalIndexOf[K, R]{GlobalRange[K, R]{t.core.indexSource().add(name, oneKey(key))}}
 }
 
 // GlobalMultiIndex is [GlobalIndex] for rows that have any number of keys, with the rules and limits of a [MultiIndex].
 func GlobalMultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, keys func(R) []K) *GlobalIndexOf[K, R] {
-	return addGlobalIndex(t.indexSource(), name, &GlobalIndexOf[K, R]{multi: keys})
+	return &GlobalIndexOf[K, R]{GlobalRange[K, R]{t.core.indexSource().add(name, manyKeys(keys))}}
 }
 
 // GlobalStateIndex is [GlobalIndex] for the states of a type of objects. An object is in it from its first successful command until it ends. The key is
@@ -85,28 +83,30 @@ func GlobalMultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, ke
 // An empty key is a key like any other, so only one object can have it in a unique index. If the field is optional or
 // is set later, leave such objects out with [GlobalIndexOf.Where].
 func GlobalStateIndex[K, S any](d *Definition[S], name string, key func(S) K) *GlobalIndexOf[K, S] {
-	return addGlobalIndex(d.indexSource(), name, &GlobalIndexOf[K, S]{key: key})
+	return &GlobalIndexOf[K, S]{GlobalRange[K, S]{d.core.indexSource().add(name, oneKey(key))}}
 }
 
 // GlobalStateMultiIndex is [GlobalStateIndex] for states that have any number of keys, with the rules and limits of a [MultiIndex].
 func GlobalStateMultiIndex[K, S any](d *Definition[S], name string, keys func(S) []K) *GlobalIndexOf[K, S] {
-	return addGlobalIndex(d.indexSource(), name, &GlobalIndexOf[K, S]{multi: keys})
+	return &GlobalIndexOf[K, S]{GlobalRange[K, S]{d.core.indexSource().add(name, manyKeys(keys))}}
 }
 
-func addGlobalIndex[K, R any](source indexSource[R], name string, x *GlobalIndexOf[K, R]) *GlobalIndexOf[K, R] {
-	format, badKey := tables.NewKeyFormat[K]()
-	x.index, x.source, x.format, x.version = x, source, format, 1
-	x.spec = globalindex.Spec{Shape: globalindex.Shape{Name: name, Table: source.table}, KeyShape: format.Shape, Shards: globalindex.DefaultShards}
-	all := source.all
-	x.must(errors.Join(badKey, checkDefinition(name, maxTableName, x.key == nil && x.multi == nil)))
+// add adds an index, and returns the range of all its rows.
+func (s indexSource) add(name string, keys *rowKeys) globalRange {
+	x := &globalIndex{source: s, keys: keys, version: 1}
+	x.spec = globalindex.Spec{
+		Shape: globalindex.Shape{Name: name, Table: s.table}, KeyShape: keys.format.Shape, Shards: globalindex.DefaultShards,
+	}
+	all := s.all
+	x.must(errors.Join(keys.invalid, checkDefinition(name, maxTableName, keys.missing())))
 	x.must(checkFree(name, slices.Contains(all.names, name), len(all.names), globalindex.MaxIndexes))
 	x.declared = sync.OnceValue(x.declare)
 	all.names, all.each = append(all.names, name), append(all.each, x.declared)
-	return x
+	return globalRange{index: x}
 }
 
 // must panics if the type is in use, or for the error of a declaration.
-func (x *GlobalIndexOf[K, R]) must(err error) {
+func (x *globalIndex) must(err error) {
 	if x.source.mustBeOpen(); err != nil {
 		panic(fmt.Sprintf("group: global index %q of type %q: %v", x.spec.Name, x.source.typeName, err))
 	}
@@ -126,21 +126,23 @@ func (x *GlobalIndexOf[K, R]) must(err error) {
 //
 // Call it where the index is defined. It returns x.
 func (x *GlobalIndexOf[K, R]) Unique() *GlobalIndexOf[K, R] {
-	x.must(nil)
-	x.spec.Unique = true
+	x.core.index.must(nil)
+	x.core.index.spec.Unique = true
 	return x
 }
 
 // Taken reports whether an error says that another row has a key in this index, and not in another one. It works inside a command and for its caller, as long
 // as the error keeps its text. It goes by the name, so give the indexes of types that share a transaction different names.
-func (x *GlobalIndexOf[K, R]) Taken(err error) bool {
+func (x *GlobalIndexOf[K, R]) Taken(err error) bool { return x.core.index.taken(err) }
+
+func (x *globalIndex) taken(err error) bool {
 	return errors.Is(err, ErrDuplicate) && strings.Contains(err.Error(), fmt.Sprintf("global index %q", x.spec.Name))
 }
 
 // Where leaves out the rows for which keep returns false. Call it where the index is defined. It returns x.
 func (x *GlobalIndexOf[K, R]) Where(keep func(R) bool) *GlobalIndexOf[K, R] {
-	x.must(nil)
-	x.where = keep
+	x.core.index.must(nil)
+	x.core.index.keys.where = untypedFilter(keep)
 	return x
 }
 
@@ -151,11 +153,15 @@ func (x *GlobalIndexOf[K, R]) Where(keep func(R) bool) *GlobalIndexOf[K, R] {
 //
 // Call it where the index is defined. It panics if n is not positive. It returns x.
 func (x *GlobalIndexOf[K, R]) Version(n int) *GlobalIndexOf[K, R] {
+	x.core.index.setVersion(n)
+	return x
+}
+
+func (x *globalIndex) setVersion(n int) {
 	if x.must(nil); n < 1 {
 		x.must(fmt.Errorf("it has version %d: give a positive one", n))
 	}
 	x.version = n
-	return x
 }
 
 // SameKeysSince declares that the migrations after a version of the rows or states change no keys of this index. The fleet then keeps the index as it is, so a
@@ -167,11 +173,15 @@ func (x *GlobalIndexOf[K, R]) Version(n int) *GlobalIndexOf[K, R] {
 //
 // Call it where the index is defined. It panics if version is not positive. It returns x.
 func (x *GlobalIndexOf[K, R]) SameKeysSince(version int) *GlobalIndexOf[K, R] {
+	x.core.index.setSameKeysSince(version)
+	return x
+}
+
+func (x *globalIndex) setSameKeysSince(version int) {
 	if x.must(nil); version < 1 {
 		x.must(fmt.Errorf("SameKeysSince is %d: give a positive version", version))
 	}
 	x.since = version
-	return x
 }
 
 // Shards sets over how many objects a new index is spread: 1 to 1,024, and 4 by default. More of them take more writes, but each page asks all of them. The
@@ -180,11 +190,15 @@ func (x *GlobalIndexOf[K, R]) SameKeysSince(version int) *GlobalIndexOf[K, R] {
 //
 // Call it where the index is defined. It panics for another number. It returns x.
 func (x *GlobalIndexOf[K, R]) Shards(n int) *GlobalIndexOf[K, R] {
+	x.core.index.setShards(n)
+	return x
+}
+
+func (x *globalIndex) setShards(n int) {
 	if x.must(nil); n < 1 || n > globalindex.MaxShards {
 		x.must(fmt.Errorf("it has %d shards: give 1 to %d", n, globalindex.MaxShards))
 	}
 	x.spec.Shards, x.spec.Exact = n, n == globalindex.DefaultShards
-	return x
 }
 
 // Dropped makes the fleet delete the index once all nodes say so. Until then this build keeps it up to date, so a canary or a rollback is safe. A later
@@ -192,52 +206,40 @@ func (x *GlobalIndexOf[K, R]) Shards(n int) *GlobalIndexOf[K, R] {
 //
 // Call it where the index is defined. It returns x.
 func (x *GlobalIndexOf[K, R]) Dropped() *GlobalIndexOf[K, R] {
-	x.must(nil)
-	x.spec.Dropped = true
+	x.core.index.must(nil)
+	x.core.index.spec.Dropped = true
 	return x
 }
 
-func (x *GlobalIndexOf[K, R]) declare() *globalindex.Declared {
-	d := &globalindex.Declared{Spec: x.spec, KeyFromJSON: x.keyFromJSON, Multi: x.multi != nil}
-	var empty K
-	d.EmptyKey = x.format.Encode(empty)
+func (x *globalIndex) declare() *globalindex.Declared {
+	d := &globalindex.Declared{Spec: x.spec, KeyFromJSON: x.keyFromJSON, Multi: x.keys.many != nil}
+	d.EmptyKey = x.keys.format.Encode(newValue(x.keys.format.Type))
 	x.stored = x.source.rows()
 	x.stored.SetForms(d, x.version, x.since, x.keysOf)
 	if o := calloption.Resolve(x.source.all.options()).OnDemand; o != nil {
 		d.Replicas, d.Require = o.Replicas, o.Require
 	}
-	d.KeysOf = func(b []byte) (tables.KeySet, error) {
-		_, keys, err := x.decode(b)
+	d.KeysOf = func(b []byte) (keys tables.KeySet, err error) {
+		err = x.decode(b, func(row any) { keys = x.keysOf(row) })
 		return keys, err
 	}
 	return d
 }
 
-func (x *GlobalIndexOf[K, R]) keysOf(row R) tables.KeySet {
-	switch {
-	case x.where != nil && !x.where(row):
-		return nil
-	case x.multi == nil:
-		return tables.KeySet{x.format.Encode(x.key(row))}
-	}
-	var keys [][]byte
-	for _, key := range x.multi(row) {
-		keys = append(keys, x.format.Encode(key))
-	}
-	return tables.NewKeySet(keys)
-}
+func (x *globalIndex) keysOf(row any) tables.KeySet { return x.keys.all(row, nil) }
 
-// decode returns a stored row or state with its keys.
-func (x *GlobalIndexOf[K, R]) decode(b []byte) (row R, keys tables.KeySet, err error) {
+// decode passes a stored row or state to a function that computes its keys.
+func (x *globalIndex) decode(b []byte, use func(row any)) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("global index %q: its key function or a migration panics at %s (%.200s): %w", x.spec.Name, panicSite(), fmt.Sprint(p), ErrStateMismatch)
 		}
 	}()
-	if row, err = x.stored.Decode(b); err != nil {
-		return row, nil, err
+	row, err := x.stored.Decode(b)
+	if err == nil {
+		use(row)
 	}
-	return row, x.keysOf(row), nil
+	return err
 }
 
 // panicSite returns the file and line of a panic. Call it from the deferred function that recovers.
@@ -250,10 +252,13 @@ func panicSite() string {
 	}
 }
 
-func (x *GlobalIndexOf[K, R]) keyFromJSON(text []byte) ([]byte, error) {
-	var key K
-	if err := json.Unmarshal(text, &key); err != nil {
-		return nil, fmt.Errorf("%w: the key of global index %q is a %T: %v", ErrInvalidArgument, x.spec.Name, key, err)
+func (x *globalIndex) keyFromJSON(text []byte) ([]byte, error) {
+	format := x.keys.format
+	key := newValue(format.Type)
+	err := json.Unmarshal(text, key)
+	if err != nil {
+		return nil, fmt.Errorf("%w: the key of global index %q is a %s: %v",
+			ErrInvalidArgument, x.spec.Name, format.Type, err)
 	}
-	return x.format.Encode(key), nil
+	return format.Encode(key), nil
 }

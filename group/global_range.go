@@ -18,8 +18,11 @@ import (
 //
 // A read is no snapshot, because each object answers at its own moment, and it cannot read the past. A client whose token is limited to a prefix gets only
 // the rows of objects with that prefix. Besides the errors of a query, a read may fail with [ErrIndexNotReady], for which [IsTemporary] is true.
-type GlobalRange[K, R any] struct {
-	index     *GlobalIndexOf[K, R]
+type GlobalRange[K, R any] struct{ core globalRange }
+
+// globalRange is the core of a GlobalRange. The methods that narrow it change it in place.
+type globalRange struct {
+	index     *globalIndex
 	keys      rows.Range
 	including []string
 	invalid   error
@@ -32,53 +35,70 @@ type Hit[R any] struct {
 }
 
 // From keeps the rows with keys at or above key.
-func (r GlobalRange[K, R]) From(key K) GlobalRange[K, R] { return r.narrow(rows.Range.From, key) }
+func (r GlobalRange[K, R]) From(key K) GlobalRange[K, R] {
+	r.core.narrow(rows.Range.From, &key)
+	return r
+}
 
 // After keeps the rows with keys above key.
-func (r GlobalRange[K, R]) After(key K) GlobalRange[K, R] { return r.narrow(rows.Range.After, key) }
+func (r GlobalRange[K, R]) After(key K) GlobalRange[K, R] {
+	r.core.narrow(rows.Range.After, &key)
+	return r
+}
 
 // Before keeps the rows with keys below key.
-func (r GlobalRange[K, R]) Before(key K) GlobalRange[K, R] { return r.narrow(rows.Range.Before, key) }
+func (r GlobalRange[K, R]) Before(key K) GlobalRange[K, R] {
+	r.core.narrow(rows.Range.Before, &key)
+	return r
+}
 
 // Through keeps the rows with keys at or below key.
-func (r GlobalRange[K, R]) Through(key K) GlobalRange[K, R] { return r.narrow(rows.Range.Through, key) }
+func (r GlobalRange[K, R]) Through(key K) GlobalRange[K, R] {
+	r.core.narrow(rows.Range.Through, &key)
+	return r
+}
 
 // Only keeps the rows with this key.
-func (r GlobalRange[K, R]) Only(key K) GlobalRange[K, R] { return r.narrow(rows.Range.Prefix, key) }
+func (r GlobalRange[K, R]) Only(key K) GlobalRange[K, R] {
+	r.core.narrow(rows.Range.Prefix, &key)
+	return r
+}
 
 // Match keeps the rows whose keys have the same first n fields as key, see [Range.Match].
 func (r GlobalRange[K, R]) Match(key K, n int) GlobalRange[K, R] {
-	return r.prefix(r.index.format.Fields(key, n))
+	r.core.prefix(r.core.index.keys.format.Fields(&key, n))
+	return r
 }
 
 // Prefix keeps the rows whose keys begin with key, see [Range.Prefix].
 func (r GlobalRange[K, R]) Prefix(key K) GlobalRange[K, R] {
-	return r.prefix(r.index.format.Prefix(key))
+	r.core.prefix(r.core.index.keys.format.Prefix(&key))
+	return r
 }
 
 // Reverse returns the same rows in the opposite order.
 func (r GlobalRange[K, R]) Reverse() GlobalRange[K, R] {
-	r.keys.Reverse = !r.keys.Reverse
+	r.core.keys.Reverse = !r.core.keys.Reverse
 	return r
 }
 
 // Including makes a read see all that was committed in some objects before it began, so that a caller can read its own writes on any node. It costs a
 // query of each object, and a commit if the index is behind. A read can name up to 64 objects. A unique index needs none, because it does not lag.
 func (r GlobalRange[K, R]) Including(objects ...string) GlobalRange[K, R] {
-	r.including = slices.Concat(r.including, objects)
+	r.core.include(objects)
 	return r
 }
 
-func (r GlobalRange[K, R]) narrow(to func(rows.Range, []byte) rows.Range, key K) GlobalRange[K, R] {
-	r.keys = to(r.keys, r.index.format.Encode(key))
-	return r
+func (r *globalRange) include(objects []string) { r.including = slices.Concat(r.including, objects) }
+
+func (r *globalRange) narrow(to func(rows.Range, []byte) rows.Range, key any) {
+	r.keys = to(r.keys, r.index.keys.format.Encode(key))
 }
 
-func (r GlobalRange[K, R]) prefix(prefix []byte, err error) GlobalRange[K, R] {
+func (r *globalRange) prefix(prefix []byte, err error) {
 	if r.keys = r.keys.Prefix(prefix); err != nil {
 		r.invalid = err
 	}
-	return r
 }
 
 // Get returns the first row with a key, and whether there is one.
@@ -86,22 +106,30 @@ func (r GlobalRange[K, R]) prefix(prefix []byte, err error) GlobalRange[K, R] {
 // In a unique index it is linearizable, and c may be the tx of [Atomically]. The transaction then sees its own changes, and commits only if the answer still
 // holds. The error is [ErrIndexNotReady] if several rows have the key, which takes a forced recovery.
 func (r GlobalRange[K, R]) Get(ctx context.Context, c Caller, key K) (Hit[R], bool, error) {
+	hit, found, err := r.core.get(ctx, c, &key)
+	return typedHit[R](hit), found, err
+}
+
+func typedHit[R any](hit Hit[any]) Hit[R] { return Hit[R]{hit.Object, valueAt[R](hit.Row)} }
+
+func (r globalRange) get(ctx context.Context, c Caller, key any) (Hit[any], bool, error) {
 	if !r.index.spec.Unique {
-		for hit, err := range r.Only(key).inPages(ctx, c, 1) {
+		r.narrow(rows.Range.Prefix, key)
+		for hit, err := range r.inPages(ctx, c, 1) {
 			return hit, err == nil, err
 		}
-		return Hit[R]{}, false, nil
+		return Hit[any]{}, false, nil
 	}
 	read, err := r.newRead(ctx, c, globalindex.Lookup)
 	if err != nil {
-		return Hit[R]{}, false, err
+		return Hit[any]{}, false, err
 	}
-	if read.Key = r.index.format.Encode(key); r.invalid == nil && !r.keys.Contains(read.Key) {
-		return Hit[R]{}, false, nil
+	if read.Key = r.index.keys.format.Encode(key); r.invalid == nil && !r.keys.Contains(read.Key) {
+		return Hit[any]{}, false, nil
 	}
 	hits, _, err := r.read(ctx, c, read)
 	if len(hits) == 0 {
-		return Hit[R]{}, false, err
+		return Hit[any]{}, false, err
 	}
 	return hits[0], true, nil
 }
@@ -113,21 +141,40 @@ func (r GlobalRange[K, R]) Get(ctx context.Context, c Caller, key K) (Hit[R], bo
 // spread anew. The error is [ErrInvalidArgument] if limit is not positive, if the cursor is damaged or from another index, version or direction, or if c is
 // the tx of [Atomically].
 func (r GlobalRange[K, R]) Page(ctx context.Context, c Caller, cursor string, limit int) (Page[Hit[R]], error) {
+	page, err := r.core.page(ctx, c, cursor, limit)
+	typed := Page[Hit[R]]{Next: page.Next}
+	if err == nil {
+		typed.Rows = make([]Hit[R], len(page.Rows))
+	}
+	for i, hit := range page.Rows {
+		typed.Rows[i] = typedHit[R](hit)
+	}
+	return typed, err
+}
+
+func (r globalRange) page(ctx context.Context, c Caller, cursor string, limit int) (Page[Hit[any]], error) {
 	read, err := r.newRead(ctx, c, globalindex.Page)
 	if err != nil {
-		return Page[Hit[R]]{}, err
+		return Page[Hit[any]]{}, err
 	}
 	read.Span = globalindex.SpanOf(r.keys, limit)
 	if err := read.Resume(cursor); err != nil {
 		r.invalid = err
 	}
 	hits, next, err := r.read(ctx, c, read)
-	return Page[Hit[R]]{hits, read.Cursor(next)}, err
+	return Page[Hit[any]]{hits, read.Cursor(next)}, err
 }
 
 // All yields the rows, and reads them a page at a time. An error is the last thing that it yields, so check it.
 func (r GlobalRange[K, R]) All(ctx context.Context, c Caller) iter.Seq2[Hit[R], error] {
-	return r.inPages(ctx, c, 16)
+	return typedHits[R](r.core.inPages(ctx, c, 16))
+}
+
+//go:noinline
+func typedHits[R any](all iter.Seq2[Hit[any], error]) iter.Seq2[Hit[R], error] {
+	return func(yield func(Hit[R], error) bool) {
+		all(func(hit Hit[any], err error) bool { return yield(typedHit[R](hit), err) })
+	}
 }
 
 // Count returns the number of rows that [GlobalRange.All] would yield. It reads each of them, so it takes as long,
@@ -137,6 +184,10 @@ func (r GlobalRange[K, R]) All(ctx context.Context, c Caller) iter.Seq2[Hit[R], 
 // newest rows of an index that lags, and a row whose key changes during the call may be counted twice or not at all.
 // So do not enforce a limit with it. It fails like [GlobalRange.Page].
 func (r GlobalRange[K, R]) Count(ctx context.Context, c Caller) (int, error) {
+	return r.core.count(ctx, c)
+}
+
+func (r globalRange) count(ctx context.Context, c Caller) (int, error) {
 	count := 0
 	for _, err := range r.inPages(ctx, c, largestPage) {
 		if err != nil {
@@ -150,12 +201,12 @@ func (r GlobalRange[K, R]) Count(ctx context.Context, c Caller) (int, error) {
 const largestPage = 512
 
 // inPages doubles the size of its pages, since each row costs a read and many loops end early.
-func (r GlobalRange[K, R]) inPages(ctx context.Context, c Caller, size int) iter.Seq2[Hit[R], error] {
-	return func(yield func(Hit[R], error) bool) {
+func (r globalRange) inPages(ctx context.Context, c Caller, size int) iter.Seq2[Hit[any], error] {
+	return func(yield func(Hit[any], error) bool) {
 		for rest, cursor := r, ""; ; rest.including, size = nil, min(2*size, largestPage) {
-			page, err := rest.Page(ctx, c, cursor, size)
+			page, err := rest.page(ctx, c, cursor, size)
 			if err != nil {
-				yield(Hit[R]{}, err)
+				yield(Hit[any]{}, err)
 				return
 			}
 			for _, hit := range page.Rows {
@@ -173,25 +224,31 @@ func (r GlobalRange[K, R]) inPages(ctx context.Context, c Caller, size int) iter
 // CatchUp returns when the index is ready, and has all that was committed before the call. It asks each object of the type, so it is meant for tests and
 // deploys. Without a deadline in ctx, it fails if the index is not ready within the time limit of c.
 func (x *GlobalIndexOf[K, R]) CatchUp(ctx context.Context, c Caller) error {
-	read, err := x.newRead(ctx, c, globalindex.CatchUp)
+	return x.core.catchUp(ctx, c)
+}
+
+func (r globalRange) catchUp(ctx context.Context, c Caller) error {
+	read, err := r.newRead(ctx, c, globalindex.CatchUp)
 	if err != nil {
 		return err
 	}
 	for read.Span = new(globalindex.Span); ; {
-		_, next, err := x.read(ctx, c, read)
+		_, next, err := r.read(ctx, c, read)
 		if read.Span.After = next; next == nil {
 			return err
 		}
 	}
 }
 
-func (r GlobalRange[K, R]) newRead(ctx context.Context, c Caller, verb globalindex.Verb) (*globalindex.Read, error) {
+func (r globalRange) newRead(ctx context.Context, c Caller, verb globalindex.Verb) (*globalindex.Read, error) {
 	shape, err := r.index.shapeIn(ctx, c)
 	return &globalindex.Read{Verb: verb, Type: r.index.source.typeName, Shape: shape, Including: r.including}, err
 }
 
 // read returns the hits that have their keys in this build.
-func (r GlobalRange[K, R]) read(ctx context.Context, c Caller, read *globalindex.Read) ([]Hit[R], *globalindex.Place, error) {
+func (r globalRange) read(
+	ctx context.Context, c Caller, read *globalindex.Read,
+) ([]Hit[any], *globalindex.Place, error) {
 	x := r.index
 	if r.invalid == nil {
 		r.invalid = read.Check()

@@ -28,8 +28,9 @@ var ErrNoHistory = history.ErrUnknown
 //
 // Call it in package variables. It panics for another window, or if d is not from [DefineObject]. It returns d.
 func (d *Definition[S]) KeepHistory(window time.Duration) *Definition[S] {
-	d.kept.Keep, d.declaresHistory = window, true
-	return d.checkHistory("KeepHistory")
+	d.core.kept.Keep, d.core.declaresHistory = window, true
+	d.core.checkHistory("KeepHistory")
+	return d
 }
 
 // MaxHistoryBytes limits the history of one object: up to 64 GiB, and 1 GiB by default or for 0. Beyond it, the oldest changes are dropped,
@@ -39,8 +40,9 @@ func (d *Definition[S]) KeepHistory(window time.Duration) *Definition[S] {
 //
 // Call it in package variables, beside [Definition.KeepHistory]. It panics like that. It returns d.
 func (d *Definition[S]) MaxHistoryBytes(n int64) *Definition[S] {
-	d.kept.Limit = n
-	return d.checkHistory("MaxHistoryBytes")
+	d.core.kept.Limit = n
+	d.core.checkHistory("MaxHistoryBytes")
+	return d
 }
 
 // RefuseAsOf makes every query of the type with [AsOf] fail with [ErrNoHistory], whether it comes from a node, a client or the HTTP API. The objects
@@ -49,23 +51,23 @@ func (d *Definition[S]) MaxHistoryBytes(n int64) *Definition[S] {
 //
 // Call it in package variables. It panics if d is not from [DefineObject]. It returns d.
 func (d *Definition[S]) RefuseAsOf() *Definition[S] {
-	d.refusesAsOf = true
-	return d.checkHistory("RefuseAsOf")
+	d.core.refusesAsOf = true
+	d.core.checkHistory("RefuseAsOf")
+	return d
 }
 
-func (t *typedDefinition[S]) RefusesAsOf() bool { return t.refusesAsOf }
+func (d *definition) RefusesAsOf() bool { return d.refusesAsOf }
 
-func (d *Definition[S]) checkHistory(method string) *Definition[S] {
+func (d *definition) checkHistory(method string) {
 	if d.mustBeOpen(); !d.object {
 		panic(fmt.Sprintf("group: type %q: %s: only objects have a history: use group.DefineObject", d.name, method))
 	}
 	if err := d.kept.Check(); err != nil {
 		panic(fmt.Sprintf("group: type %q: %s: %v", d.name, method, err))
 	}
-	return d
 }
 
-func (t *typedDefinition[S]) History() (history.Policy, bool) { return t.kept, t.declaresHistory }
+func (d *definition) History() (history.Policy, bool) { return d.kept, d.declaresHistory }
 
 // AsOf runs a query on an object as it was at a time, with the state, tables, indexes and streams that it had then. The type needs
 // [Definition.KeepHistory]. Old values go through today's renames and migrations. The query's [Meta] has that time, and no Index.

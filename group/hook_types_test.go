@@ -1,9 +1,11 @@
-package group
+package group_test
 
 import (
 	"errors"
 	"slices"
 	"testing"
+
+	. "github.com/raftfleet/raftfleet/group"
 )
 
 func TestHookedTypesKeepTheirOperations(t *testing.T) {

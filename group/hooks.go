@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Hooks are called when something happens to a replica on this node. They are not replicated: other nodes may have other
@@ -49,11 +48,7 @@ func WithHooks(t Type, h Hooks) Type {
 	if t == nil {
 		panic("group.WithHooks: the type is nil")
 	}
-	with := hookedType{Type: t, hooks: &h}
-	if operations, ok := t.(jsonType); ok {
-		return hookedJSONType{hookedType: with, jsonType: operations}
-	}
-	return with
+	return hookedType{Type: t, hooks: &h}
 }
 
 type hookedType struct {
@@ -64,10 +59,4 @@ type hookedType struct {
 // GroupHooks is for the engine.
 func (t hookedType) GroupHooks() *Hooks { return t.hooks }
 
-func (t hookedType) typedDefinition() typedef.Definition { return typedef.Of(t.Type) }
-
-// hookedJSONType is a hookedType with operations.
-type hookedJSONType struct {
-	hookedType
-	jsonType
-}
+func (t hookedType) definition() *definition { return definitionOf(t.Type) }

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
@@ -9,13 +8,13 @@ import (
 )
 
 // An IndexOf finds the rows of a table by another key, of type K. It is safe for concurrent use.
-type IndexOf[K, R any] struct {
-	of    *rowType[R]
+type IndexOf[K, R any] struct{ core *index }
+
+// index is the core of an IndexOf.
+type index struct {
+	of    *table
 	index *tables.Index
-	key   func(R) K // nil for a MultiIndex
-	multi func(R) []K
-	keys  *tables.KeyFormat[K]
-	where func(R) bool // nil for all rows
+	keys  *rowKeys
 }
 
 // Index adds an index to a table. key returns what a row is found by, and must depend on nothing but the row. K follows the rules for the key of
@@ -27,7 +26,7 @@ type IndexOf[K, R any] struct {
 //
 // Call Index in package variables. It panics like Table, and if the table has 16 indexes.
 func Index[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K) *IndexOf[K, R] {
-	return addIndex(t, name, &IndexOf[K, R]{key: key})
+	return &IndexOf[K, R]{t.core.addIndex(name, oneKey(key))}
 }
 
 // MultiIndex is [Index] for rows that have any number of keys, such as their tags. A row without keys is left out, and a key that keys returns
@@ -41,19 +40,18 @@ func Index[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K
 //
 // A build may replace an Index with a MultiIndex of the same name, or the reverse. That has the effect of a new [IndexOf.Version].
 func MultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, keys func(R) []K) *IndexOf[K, R] {
-	return addIndex(t, name, &IndexOf[K, R]{multi: keys})
+	return &IndexOf[K, R]{t.core.addIndex(name, manyKeys(keys))}
 }
 
-func addIndex[K, Primary, R any](t *TableOf[Primary, R], name string, x *IndexOf[K, R]) *IndexOf[K, R] {
-	keys, err := tables.NewKeyFormat[K]()
-	t.must(errors.Join(err, checkDefinition(name, maxTableName, x.key == nil && x.multi == nil)))
+func (t *table) addIndex(name string, keys *rowKeys) *index {
+	t.must(errors.Join(keys.invalid, checkDefinition(name, maxTableName, keys.missing())))
 	t.must(checkFree(name, t.hasPart(name), len(t.indexes), tables.MaxIndexes))
-	x.of, x.keys = &t.rowType, keys
-	x.index = &tables.Index{Name: name, IndexForm: tables.IndexForm{Version: 1, KeyShape: keys.Shape}}
-	if x.multi != nil {
+	x := &index{of: t, keys: keys}
+	x.index = &tables.Index{Name: name, IndexForm: tables.IndexForm{Version: 1, KeyShape: keys.format.Shape}}
+	if keys.many != nil {
 		x.index.KeyShape += tables.MultiKeyShape
 	}
-	t.table.Indexes, t.indexes = append(t.table.Indexes, x.index), append(t.indexes, x.indexed)
+	t.table.Indexes, t.indexes = append(t.table.Indexes, x.index), append(t.indexes, keys)
 	return x
 }
 
@@ -65,51 +63,35 @@ func addIndex[K, Primary, R any](t *TableOf[Primary, R], name string, x *IndexOf
 //
 // Call it where the index is defined. It returns x.
 func (x *IndexOf[K, R]) Unique() *IndexOf[K, R] {
-	x.of.mustBeOpen()
-	x.index.Unique = true
+	x.core.of.mustBeOpen()
+	x.core.index.Unique = true
 	return x
 }
 
 // Where leaves out the rows for which keep returns false, such as those without an address in a unique index. Call it where the index is defined. It returns x.
 func (x *IndexOf[K, R]) Where(keep func(R) bool) *IndexOf[K, R] {
-	x.of.mustBeOpen()
-	x.where, x.index.Partial = keep, keep != nil
+	x.core.setWhere(untypedFilter(keep))
 	return x
+}
+
+func (x *index) setWhere(keep func(row any) bool) {
+	x.of.mustBeOpen()
+	x.keys.where, x.index.Partial = keep, keep != nil
 }
 
 // Version tells the forms of an index apart. It is 1 by default. Give a new one whenever its functions return something else for any row: then each
 // object builds it again. Without a new one, reading the index and changing its table fail with [ErrStateMismatch]. Call it where the index is defined. It panics if n is not positive. It returns x.
 func (x *IndexOf[K, R]) Version(n int) *IndexOf[K, R] {
+	x.core.setVersion(n)
+	return x
+}
+
+func (x *index) setVersion(n int) {
 	if x.of.mustBeOpen(); n < 1 {
 		x.of.must(fmt.Errorf("index %q has version %d: give a positive one", x.index.Name, n))
 	}
 	x.index.Version = n
-	return x
 }
 
 // In returns the rows in the order of the index. See [TableOf.In].
-func (x *IndexOf[K, R]) In(meta Meta) Range[K, R] {
-	return Range[K, R]{tx: x.of.access(meta), of: x.of, keys: x.keys, index: x, selection: tables.Selection{Table: x.of.table, Index: x.index}}
-}
-
-// indexed returns the keys of a row. It puts them into an empty buffer if they fit.
-func (x *IndexOf[K, R]) indexed(row R, buffer [][]byte) tables.KeySet {
-	switch {
-	case x.where != nil && !x.where(row):
-		return nil
-	case x.multi == nil:
-		return append(buffer, x.keys.Encode(x.key(row)))
-	}
-	for _, key := range x.multi(row) {
-		buffer = append(buffer, x.keys.Encode(key))
-	}
-	return tables.NewKeySet(buffer)
-}
-
-// finds reports whether a row has a key.
-func (x *IndexOf[K, R]) finds(row R, key []byte) bool {
-	if x.multi != nil {
-		return x.indexed(row, nil).Has(key)
-	}
-	return (x.where == nil || x.where(row)) && bytes.Equal(x.keys.Encode(x.key(row)), key)
-}
+func (x *IndexOf[K, R]) In(meta Meta) Range[K, R] { return Range[K, R]{x.core.of.in(&meta, x.core)} }

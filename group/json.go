@@ -35,23 +35,10 @@ func describeJSON(t reflect.Type) string {
 	return jsonschema.Of(t).String()
 }
 
-// jsonType is a type with operations.
-type jsonType interface {
-	operationNamed(name string) operation // nil if there is none
-	describe() []OperationInfo
-}
-
-func (d *Definition[S]) operationNamed(name string) operation {
-	if o := d.operations[name]; o != nil {
-		return o
-	}
-	return nil
-}
-
-func (d *Definition[S]) describe() []OperationInfo {
+func (d *definition) describe() []OperationInfo {
 	list := make([]OperationInfo, 0, len(d.operations))
 	for _, o := range d.operations {
-		list = append(list, o.describe())
+		list = append(list, o.info)
 	}
 	slices.SortFunc(list, func(a, b OperationInfo) int { return strings.Compare(a.Name, b.Name) })
 	return list
@@ -59,7 +46,7 @@ func (d *Definition[S]) describe() []OperationInfo {
 
 // Operations returns the operations of a type, sorted by name. A [RawType] has none.
 func Operations(t Type) []OperationInfo {
-	if typed, ok := t.(jsonType); ok {
+	if typed := definitionOf(t); typed != nil {
 		return typed.describe()
 	}
 	return nil
@@ -87,19 +74,21 @@ func CallJSON(ctx context.Context, c Caller, t Type, group, op string, body []by
 	}
 	result, err := o.resultToJSON(ctx, answer)
 	if err != nil {
-		return nil, o.describe().afterRun(withoutJSON(group, op, err))
+		return nil, o.info.afterRun(withoutJSON(group, op, err))
 	}
 	return result, nil
 }
 
 // prepareJSON finds an operation by its name, and encodes a call of it.
-func prepareJSON(ctx context.Context, t Type, group, op string, body []byte, query bool) (o operation, request []byte, err error) {
-	typed, ok := t.(jsonType)
-	if !ok {
+func prepareJSON(
+	ctx context.Context, t Type, group, op string, body []byte, query bool,
+) (o *operation, request []byte, err error) {
+	typed := definitionOf(t)
+	if typed == nil {
 		return nil, nil, fmt.Errorf("%s of group %q, type %q: %w", op, group, t.TypeName(), ErrNoJSON)
 	}
-	o = typed.operationNamed(op)
-	if o == nil || o.describe().Query != query {
+	o = typed.operations[op]
+	if o == nil || o.info.Query != query {
 		return nil, nil, fmt.Errorf("%w: type %q (group %q) has no %s %q; %s", ErrUnknownOperation, t.TypeName(), group, kindOf(query), op, choice(typed.describe()))
 	}
 	payload, err := o.argumentFromJSON(ctx, body)
@@ -132,7 +121,7 @@ func choice(all []OperationInfo) string {
 	return fmt.Sprintf("commands: %s; queries: %s", strings.Join(names[false], ", "), strings.Join(names[true], ", "))
 }
 
-func (o *Operation[S, A, R]) argumentFromJSON(ctx context.Context, body []byte) ([]byte, error) {
+func (o *operation) argumentFromJSON(ctx context.Context, body []byte) ([]byte, error) {
 	body, err := jsoninput.Clean(body)
 	if err != nil {
 		return nil, fmt.Errorf("%w: JSON: %w", ErrInvalidArgument, err)
@@ -142,42 +131,42 @@ func (o *Operation[S, A, R]) argumentFromJSON(ctx context.Context, body []byte) 
 		return nil, fmt.Errorf("%w: %w", ErrOverloaded, err)
 	}
 	defer done()
-	if err := jsoninput.Fits(body, reflect.TypeFor[A]()); err != nil {
+	if err := jsoninput.Fits(body, o.info.ArgumentType); err != nil {
 		return nil, fmt.Errorf("%w: JSON: %w", ErrCommandTooLarge, err)
 	}
-	var arg A
-	if err := decodeJSON(body, &arg); err != nil {
+	arg := newValue(o.info.ArgumentType)
+	if err := decodeJSON(body, arg); err != nil {
 		return nil, err
 	}
-	b, err := o.argument.Append(nil, &arg)
+	b, err := o.argument.Append(nil, arg)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidArgument, err)
 	}
 	return b, jsoninput.MeterOf(ctx).Encoded(cap(b))
 }
 
-func (o *Operation[S, A, R]) resultToJSON(ctx context.Context, payload []byte) ([]byte, error) {
-	return jsoninput.MeterOf(ctx).Convert(payload, func(b []byte) ([]byte, error) { return toJSON[R](o.result, b) })
+func (o *operation) resultToJSON(ctx context.Context, payload []byte) ([]byte, error) {
+	return jsoninput.MeterOf(ctx).Convert(payload, func(b []byte) ([]byte, error) { return toJSON(o.result, b) })
 }
 
-// toJSON turns the encoding of a T into JSON.
-func toJSON[T any](c *codec.Codec, encoded []byte) ([]byte, error) {
-	var v T
-	if err := c.Decode(encoded, &v); err != nil {
+// toJSON turns an encoded value into JSON.
+func toJSON(c *codec.Codec, encoded []byte) ([]byte, error) {
+	v := reflect.New(c.Type())
+	if err := c.Decode(encoded, v.Interface()); err != nil {
 		return nil, err
 	}
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false) // no browser reads it
-	err := enc.Encode(v)
+	err := enc.Encode(v.Elem().Interface())
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
 // maxQuoted is how many bytes of a value an error repeats.
 const maxQuoted = 100
 
-// decodeJSON reads exactly one value into v.
-func decodeJSON[A any](body []byte, v *A) error {
+// decodeJSON reads exactly one value into the variable that v points to.
+func decodeJSON(body []byte, v any) error {
 	if len(bytes.TrimSpace(body)) == 0 {
 		return nil
 	}
@@ -185,8 +174,8 @@ func decodeJSON[A any](body []byte, v *A) error {
 	dec.DisallowUnknownFields()
 	dec.UseNumber()
 	err := dec.Decode(v)
-	if again, ok := jsoninput.WithIntegers(body, reflect.TypeFor[A](), err); ok {
-		*v = *new(A)
+	if again, ok := jsoninput.WithIntegers(body, typeAt(v), err); ok {
+		setZero(v)
 		return decodeJSON(again, v)
 	}
 	offset, problem := dec.InputOffset(), ""
@@ -209,7 +198,7 @@ func decodeJSON[A any](body []byte, v *A) error {
 		offset, problem = int64(len(body)), "it ends too early"
 	default:
 		problem = quote.Short(strings.TrimPrefix(err.Error(), "json: "), 2*maxQuoted)
-		if r := jsoninput.FindRefusal(body, reflect.TypeFor[A]()); r != nil {
+		if r := jsoninput.FindRefusal(body, typeAt(v)); r != nil {
 			if offset, problem = r.Offset, quote.Short(r.Error(), 2*maxQuoted); r.Field != "" {
 				problem = fmt.Sprintf("field %q: %s", quote.Short(r.Field, maxQuoted), problem)
 			}
@@ -218,5 +207,6 @@ func decodeJSON[A any](body []byte, v *A) error {
 	before := body[:max(0, min(offset, int64(len(body))))]
 	line := 1 + bytes.Count(before, []byte("\n"))
 	column := len(before) - (bytes.LastIndexByte(before, '\n') + 1)
-	return fmt.Errorf("%w: JSON line %d, column %d: %s; want %s", ErrInvalidArgument, line, max(column, 1), problem, describeJSON(reflect.TypeFor[A]()))
+	return fmt.Errorf("%w: JSON line %d, column %d: %s; want %s",
+		ErrInvalidArgument, line, max(column, 1), problem, describeJSON(typeAt(v)))
 }

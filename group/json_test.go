@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	. "github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/jsonschema"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
 )
 
@@ -118,7 +120,7 @@ func TestDescribeJSONEnds(t *testing.T) {
 	if info.Argument != "none" || info.Result != "[string, …]" {
 		t.Fatal(info)
 	}
-	got := describeJSON(reflect.TypeFor[jsonTree]())
+	got := jsonschema.Of(reflect.TypeFor[jsonTree]()).String()
 	for _, want := range []string{`"children": [{`, "…", `"by_name": {string: number, …}`, `"fixed": [2 × true or false]`, `"limit": integer >= 0`, `"Name": string`} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s\nlacks %s", got, want)

@@ -30,14 +30,18 @@ const mostKeys = 1_000_000
 //
 // Call it in package variables. It panics for more than 10 years or a million keys. It returns d.
 func (d *Definition[S]) KeepKeys(keep time.Duration, most int) *Definition[S] {
+	d.core.keepKeys(keep, most)
+	return d
+}
+
+func (d *definition) keepKeys(keep time.Duration, most int) {
 	d.mustBeOpen()
 	if keep < 0 || keep > maxRemoveAfter || most < 0 || most > mostKeys {
 		panic(fmt.Sprintf("group: type %q: KeepKeys(%v, %d): give at most 10 years and %d keys", d.name, keep, most, mostKeys))
 	}
 	d.keyTime, d.maxKeys = keep, most
-	return d
 }
 
-func (t *typedDefinition[S]) Keys() (time.Duration, int) { return t.keyTime, t.maxKeys }
-func (t *typedDefinition[S]) OnDemand() bool             { return t.maxGroups > 0 }
-func (t *typedDefinition[S]) Options() []CallOption      { return t.typed }
+func (d *definition) Keys() (time.Duration, int) { return d.keyTime, d.maxKeys }
+func (d *definition) OnDemand() bool             { return d.maxGroups > 0 }
+func (d *definition) Options() []CallOption      { return d.typed }

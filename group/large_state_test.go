@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"fmt"
@@ -9,6 +9,8 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	. "github.com/raftfleet/raftfleet/group"
 )
 
 type table struct{ Rows map[string][]byte }
@@ -21,9 +23,9 @@ func BenchmarkLargeState(b *testing.B) {
 	d := Define("table", func() *table { return &table{Rows: map[string][]byte{}} })
 	for _, row := range []int{100, 1000, 100_000} {
 		before := heapInUse()
-		m := d.NewMachine().(*stateMachine[table])
+		m := d.NewMachine().(typedMachine)
 		for i := range size / row {
-			m.state.Rows[fmt.Sprintf("row-%09d", i*7919%(size/row))] = make([]byte, row)
+			stateIn[table](m).Rows[fmt.Sprintf("row-%09d", i*7919%(size/row))] = make([]byte, row)
 		}
 		state := float64(heapInUse() - before)
 		write, _, err := m.SnapshotInPlace()
@@ -57,7 +59,7 @@ func BenchmarkLargeState(b *testing.B) {
 			}
 			peak := watchHeap()
 			for b.Loop() {
-				m.state = nil // as a member does
+				m = d.NewMachine().(typedMachine) // as a member does
 				if _, err := file.Seek(0, io.SeekStart); err != nil {
 					b.Fatal(err)
 				}

@@ -16,12 +16,16 @@ import (
 // Call it in package variables. It panics unless drift is positive and below one minute. A node does not start unless drift is also more than
 // 150 ms below the default ElectionTimeout of its groups, since no time would be left for a lease. It returns d.
 func (d *Definition[S]) LeaseDrift(drift time.Duration) *Definition[S] {
+	d.core.setLeaseDrift(drift)
+	return d
+}
+
+func (d *definition) setLeaseDrift(drift time.Duration) {
 	d.mustBeOpen()
 	if drift <= 0 || drift >= maxElectionTimeout {
 		panic(fmt.Sprintf("group: type %q: LeaseDrift is %v: give more than 0 and less than %v, such as 100ms", d.name, drift, maxElectionTimeout))
 	}
 	d.leaseDrift = drift
-	return d
 }
 
-func (t *typedDefinition[S]) Lease() time.Duration { return t.leaseDrift }
+func (d *definition) Lease() time.Duration { return d.leaseDrift }

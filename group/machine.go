@@ -121,4 +121,4 @@ func checkDefinition(name string, max int, noFunction bool) error {
 }
 
 // has reports whether the group's cluster version has a feature.
-func (m Meta) has(f feature.Feature) bool { return f.In(feature.Version(m.Rules)) }
+func (m *Meta) has(f feature.Feature) bool { return f.In(feature.Version(m.Rules)) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
@@ -27,20 +28,26 @@ import (
 // The encoded argument has at most 256 KiB. A group can have 100 000 messages with 64 MiB that are not delivered, of which 10 000 with 16 MiB are for
 // one receiver. The error for more is [ErrTooManyMessages].
 func (o *Operation[S, A, R]) Send(meta Meta, to string, arg A) error {
-	return o.send(meta, to, &arg, "")
+	return o.core.send(&meta, to, &arg, "")
 }
 
 // Send is [Operation.Send] without an argument.
-func (o *Operation0[S, R]) Send(meta Meta, to string) error { return o.with.Send(meta, to, None{}) }
+func (o *Operation0[S, R]) Send(meta Meta, to string) error {
+	return o.core.send(&meta, to, &None{}, "")
+}
 
 // Ask is [Operation.Send] with a reply: the receiver's result or error comes back exactly once, as a message to the command reply. That must belong
 // to the type of the command that runs now. It goes to the name of the group that asked, and is dropped if no group has that by then. A result has at most 256 KiB.
 // For a larger one, an object does not apply the command, and a state machine replies with [ErrResultLost].
 func Ask[S, A, R, Own, Dropped any](meta Meta, o *Operation[S, A, R], to string, arg A, reply *Operation[Own, Reply[A, R], Dropped]) error {
+	return o.core.ask(&meta, to, &arg, reply.core)
+}
+
+func (o *operation) ask(meta *Meta, to string, arg any, reply *operation) error {
 	if reply.info.Query || meta.command().Outbox != nil && reply.definition.name != meta.typeName {
 		return fmt.Errorf("send %s: %w: the reply %s must be a command of type %q", o.info.Name, ErrInvalidArgument, reply.info.Name, meta.typeName)
 	}
-	return o.send(meta, to, &arg, reply.info.Name)
+	return o.send(meta, to, arg, reply.info.Name)
 }
 
 // A Reply says what a message has led to, see [Ask].
@@ -55,16 +62,18 @@ type Reply[A, R any] struct {
 
 // Is reports whether the command has returned target, however it has wrapped or joined it. Errors other than those of this package are
 // compared by their texts, and are also found if [Reply.Error] ends with a colon and their text.
-func (r Reply[A, R]) Is(target error) bool {
+func (r Reply[A, R]) Is(target error) bool { return replyIs(r.Error, r.ErrorID, target) }
+
+func replyIs(text, identity string, target error) bool {
 	// Commands call this, so replicas of all releases must agree about a reply without an identity.
-	id := errorid.ID(r.ErrorID)
+	id := errorid.ID(identity)
 	if id != "" && errorid.IsLibrary(target) {
 		return id.Has(target)
 	}
-	return endsWithCause(r.Error, target.Error()) || id.Has(target)
+	return endsWithCause(text, target.Error()) || id.Has(target)
 }
 
-func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) error {
+func (o *operation) send(meta *Meta, to string, arg any, reply string) error {
 	refuse := func(format string, args ...any) error {
 		return fmt.Errorf("send %s: %w: %s", o.info.Name, ErrInvalidArgument, fmt.Sprintf(format, args...))
 	}
@@ -91,53 +100,71 @@ func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) er
 	return sender.Send(&outbox.Message{To: to, Type: o.definition.name, Command: command, Reply: reply})
 }
 
-func (t *typedDefinition[S]) Reply(operation, from string, command, result []byte, failure error, rules int) []byte {
-	o, payload, err := (*Definition[S])(t).find(command, false)
+func (d *definition) Reply(operation, from string, command, result []byte, failure error, rules int) []byte {
+	o, payload, err := d.find(command, false)
 	if err != nil { // a wrapper has translated the command
-		return replyOf[None, None](operation, Reply[None, None]{From: from, Error: err.Error()}, rules)
+		return encodeReply(emptyReplies(), operation, &Reply[None, None]{From: from, Error: err.Error()}, rules)
 	}
 	return o.reply(operation, from, payload, result, failure, rules)
 }
 
-func (o *Operation[S, A, R]) reply(operation, from string, payload, result []byte, failure error, rules int) []byte {
-	r, version := Reply[A, R]{From: from}, feature.Version(rules)
-	if err := o.argument.Under(rules).Decode(payload, &r.Arg); failure == nil {
-		failure = cmp.Or(err, o.result.Under(rules).Decode(result, &r.Result))
+func (o *operation) reply(operation, from string, payload, result []byte, failure error, rules int) []byte {
+	c, version := o.replies(), feature.Version(rules)
+	if c == nil {
+		return appendOperation(nil, operation) // as in encodeReply
+	}
+	reply := reflect.New(c.Type())
+	r := reply.Elem()
+	r.Field(replyFrom).SetString(from)
+	err := o.argument.Under(rules).Decode(payload, r.Field(replyArg).Addr().Interface())
+	if failure == nil {
+		failure = cmp.Or(err, o.result.Under(rules).Decode(result, r.Field(replyResult).Addr().Interface()))
 		if failure != nil && feature.LostResults.In(version) {
 			failure = fmt.Errorf("%v: %w", failure, ErrResultLost)
 		}
 	}
 	if failure != nil {
+		var text string
 		if feature.ShortenedReplies.In(version) {
-			r.Error = quote.Shorten(failure.Error(), 64<<10)
+			text = quote.Shorten(failure.Error(), 64<<10)
 		} else {
-			r.Error = fmt.Sprintf("%.65536s", failure.Error())
+			text = fmt.Sprintf("%.65536s", failure.Error())
 		}
-		if r.Error == "" {
-			r.Error = "failed"
-		}
+		r.Field(replyError).SetString(cmp.Or(text, "failed"))
 		if feature.ErrorIdentity.In(version) {
-			r.ErrorID = string(errorid.Of(failure))
+			r.Field(replyErrorID).SetString(string(errorid.Of(failure)))
 		}
 	}
-	return replyOf(operation, r, rules)
+	return encodeReply(c, operation, reply.Interface(), rules)
 }
 
-// replyCodecs has a *codec.Codec for each reflect.Type of a Reply. Few operations need one.
-var replyCodecs sync.Map
+// The positions of the fields of a Reply.
+const (
+	replyFrom = iota
+	replyArg
+	replyResult
+	replyError
+	replyErrorID
+)
 
-// replyOf returns the command for a reply. The sender could define its operation, so the type can be encoded, and the values were just decoded.
-func replyOf[A, R any](operation string, r Reply[A, R], rules int) []byte {
-	typ := reflect.TypeFor[Reply[A, R]]()
-	known, ok := replyCodecs.Load(typ)
-	if !ok {
-		known, _ = codec.New(typ, false)
-		replyCodecs.Store(typ, known)
+// replyCodec returns the codec of a struct with the fields of a Reply, or nil if there can be none. Few operations are
+// ever asked, so the struct is made at run time, and the compiler needs no Reply for each of them.
+func replyCodec(argument, result reflect.Type) *codec.Codec {
+	fields := slices.Collect(reflect.TypeFor[Reply[None, None]]().Fields())
+	fields[replyArg].Type, fields[replyResult].Type = argument, result
+	c, _ := codec.New(reflect.StructOf(fields), false)
+	return c
+}
+
+var emptyReplies = sync.OnceValue(func() *codec.Codec {
+	return replyCodec(reflect.TypeFor[None](), reflect.TypeFor[None]())
+})
+
+// encodeReply returns the command for a reply. Its values were just decoded, so they can usually be encoded.
+func encodeReply(c *codec.Codec, operation string, reply any, rules int) []byte {
+	b, err := c.Under(rules).Append(appendOperation(nil, operation), reply)
+	if err != nil {
+		return appendOperation(nil, operation) // the sender cannot read it, so it waits and is shown
 	}
-	if c := known.(*codec.Codec); c != nil {
-		if b, err := c.Under(rules).Append(appendOperation(nil, operation), &r); err == nil {
-			return b
-		}
-	}
-	return appendOperation(nil, operation) // the sender cannot read it, so it waits and is shown
+	return b
 }

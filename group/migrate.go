@@ -35,12 +35,24 @@ const maxStateVersion = 200
 //
 // Call Migrate in package variables. It returns d. It panics if version is not 1 to 200, if d has a migration from it, or if an Old
 // cannot be encoded. If *Old is a [Snapshotter], Restore is called on a zero Old.
+//
+//go:noinline
 func Migrate[S, Old any](d *Definition[S], version int, convert func(old *Old) (*S, error)) *Definition[S] {
+	run := func(old any) (any, error) { return convert(old.(*Old)) }
+	d.core.addMigration(version, (*Old)(nil), convert == nil, run)
+	return d
+}
+
+// A migration reads the state of an older version after its head, and converts it.
+type migration func(r io.Reader, format byte, how *stateReading) (state any, err error)
+
+// addMigration takes the old type as a nil pointer.
+func (d *definition) addMigration(version int, none any, missing bool, convert func(old any) (any, error)) {
 	d.mustBeOpen()
-	c, err := newStateCodec[Old]()
+	c, err := newStateCodec(none)
 	switch {
 	case err != nil:
-	case convert == nil:
+	case missing:
 		err = errors.New("the function is nil")
 	case version < 1 || version > maxStateVersion:
 		err = fmt.Errorf("the version must be 1 to %d", maxStateVersion)
@@ -56,13 +68,15 @@ func Migrate[S, Old any](d *Definition[S], version int, convert func(old *Old) (
 	if d.former[version] = c; c != nil {
 		d.history.Add(c)
 	}
-	d.migrations[version] = func(r io.Reader, format byte, how *stateReading) (*S, error) {
-		old, err := readState(r, format, c, func() *Old { return new(Old) }, how)
+	oldType := &stateType{none: none}
+	oldType.construct = oldType.zero
+	d.migrations[version] = func(r io.Reader, format byte, how *stateReading) (any, error) {
+		old, err := readState(r, format, c, oldType, how)
 		if err != nil {
 			return nil, fmt.Errorf("version %d: %w", version, err)
 		}
 		state, err := convert(old)
-		if err == nil && state == nil {
+		if err == nil && state == d.state.none {
 			err = errors.New("there is no state")
 		}
 		if err != nil {
@@ -70,5 +84,4 @@ func Migrate[S, Old any](d *Definition[S], version int, convert func(old *Old) (
 		}
 		return state, rebuild(state)
 	}
-	return d
 }

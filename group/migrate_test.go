@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"encoding/json"
@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	. "github.com/raftfleet/raftfleet/group"
 )
 
 // The state of a type in three releases. The second one writes its own snapshots.
@@ -77,11 +79,12 @@ func TestMigrate(t *testing.T) {
 	}
 
 	// Old programs refuse new snapshots, and new programs those whose migration was removed.
-	if _, err := v1.DecodeState(written); !errors.Is(err, errFormat) || !strings.Contains(err.Error(), "the state has version 3, in this program it has 1") {
+	_, err := v1.DecodeState(written)
+	if !isUnknownFormat(err) || !strings.Contains(err.Error(), "the state has version 3, in this program it has 1") {
 		t.Errorf("version 1 reads version 3: %v", err)
 	}
 	last := Migrate(defineGuests[guests](), 2, guestsFromV2)
-	if _, err := last.DecodeState(encodedAs(t, v1, &guestsV1{})); !errors.Is(err, errFormat) {
+	if _, err := last.DecodeState(encodedAs(t, v1, &guestsV1{})); !isUnknownFormat(err) {
 		t.Errorf("without its migration, version 1 is read: %v", err)
 	}
 	if got, err := last.DecodeState(written); err != nil || !reflect.DeepEqual(got, want) {

@@ -10,9 +10,9 @@ package group
 // Adding or removing this call also affects existing groups. It has no effect until an upgrade from release 5 is complete. Call it in package
 // variables. It returns d.
 func (d *Definition[S]) LeadNearCallers() *Definition[S] {
-	d.mustBeOpen()
-	d.nearCallers = true
+	d.core.mustBeOpen()
+	d.core.nearCallers = true
 	return d
 }
 
-func (t *typedDefinition[S]) FollowsCallers() bool { return t.nearCallers }
+func (d *definition) FollowsCallers() bool { return d.nearCallers }

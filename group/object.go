@@ -40,20 +40,22 @@ const (
 // A program may replace Define by DefineObject. Each group then becomes an object with its next command, once all nodes run a release that has
 // objects, unless its state is too large. It stays an object if the program goes back to Define.
 func DefineObject[S any](name string, new func() *S) *Definition[S] {
-	d := Define(name, new)
-	d.object = true
-	return d
+	return &Definition[S]{newDefinition(name, stateTypeOf(new), true)}
 }
 
 // MaxStateBytes sets how large the encoded state of an object may be: 1 byte to 8 MiB, and 1 MiB by default. A command that makes it grow
 // beyond that fails with [ErrStateTooLarge]. Call it in package variables. It panics for another number. It returns d.
 func (d *Definition[S]) MaxStateBytes(n int) *Definition[S] {
+	d.core.setMaxStateBytes(n)
+	return d
+}
+
+func (d *definition) setMaxStateBytes(n int) {
 	d.mustBeOpen()
 	if n < 1 || n > maxObjectBytes {
 		panic(fmt.Sprintf("group: type %q: MaxStateBytes is %d: give 1 to %d, or use Define for a larger state", d.name, n, maxObjectBytes))
 	}
 	d.maxBytes = n
-	return d
 }
 
 // Renamed declares that the field of the state which older builds stored as from is now named to. from is a path, such as "Total" or
@@ -67,19 +69,28 @@ func (d *Definition[S]) MaxStateBytes(n int) *Definition[S] {
 //
 // Call it in package variables. It panics if from still exists, if to does not, or if *S is a [Snapshotter]. It returns d.
 func (d *Definition[S]) Renamed(from, to string) *Definition[S] {
-	return d.declare("Renamed", func() error { return d.history.Rename(from, to) })
+	d.core.renameField(from, to)
+	return d
+}
+
+func (d *definition) renameField(from, to string) {
+	d.declare("Renamed", func() error { return d.history.Rename(from, to) })
 }
 
 // Dropped declares that fields of the state, which older builds stored, are no longer needed. Their values are deleted with the next command
 // of an object, or the next snapshot of a state machine. It takes paths and panics like [Definition.Renamed]. It returns d.
 func (d *Definition[S]) Dropped(paths ...string) *Definition[S] {
-	for _, path := range paths {
-		d.declare("Dropped", func() error { return d.history.Drop(path) })
-	}
+	d.core.dropFields(paths)
 	return d
 }
 
-func (d *Definition[S]) declare(method string, do func() error) *Definition[S] {
+func (d *definition) dropFields(paths []string) {
+	for _, path := range paths {
+		d.declare("Dropped", func() error { return d.history.Drop(path) })
+	}
+}
+
+func (d *definition) declare(method string, do func() error) {
 	d.mustBeOpen()
 	if d.history.Empty() {
 		panic(fmt.Sprintf("group: type %q: %s: a Snapshotter reads its own fields", d.name, method))
@@ -87,51 +98,50 @@ func (d *Definition[S]) declare(method string, do func() error) *Definition[S] {
 	if err := do(); err != nil {
 		panic(fmt.Sprintf("group: type %q: %s: %v", d.name, method, err))
 	}
-	return d
 }
 
-// typedDefinition is a Definition as a typedef.Definition, whose methods programs do not need.
-type typedDefinition[S any] Definition[S]
-
-func (t *typedDefinition[S]) Check(command []byte, rules int, strict bool) error {
-	o, payload, err := (*Definition[S])(t).find(command, false)
+func (d *definition) Check(command []byte, rules int, strict bool) error {
+	o, payload, err := d.find(command, false)
 	if err != nil {
 		return err
 	}
 	return o.check(payload, rules, strict)
 }
 
-func (t *typedDefinition[S]) Object() (wanted bool, limit int) {
-	if !t.object { // after a rollback: the build that made the object may have allowed more
-		return false, cmp.Or(t.maxBytes, maxObjectBytes)
+func (d *definition) Object() (wanted bool, limit int) {
+	if !d.object { // after a rollback: the build that made the object may have allowed more
+		return false, cmp.Or(d.maxBytes, maxObjectBytes)
 	}
-	return true, cmp.Or(t.maxBytes, defaultObjectBytes)
+	return true, cmp.Or(d.maxBytes, defaultObjectBytes)
 }
 
 // Definition implements typedef.Machine.
-func (m *stateMachine[S]) Definition() typedef.Definition { return (*typedDefinition[S])(m.definition) }
+func (m *stateMachine) Definition() typedef.Definition { return m.definition }
 
 // AppendObject implements typedef.Machine.
-func (m *stateMachine[S]) AppendObject(dst []byte) ([]byte, error) {
+func (m *stateMachine) AppendObject(dst []byte) ([]byte, error) {
 	b, err := m.appendObject(dst)
-	if _, rebuilds := any(m.state).(Rebuilder); err == nil && (rebuilds || m.definition.codec == nil || m.definition.codec.Foreign()) {
+	_, rebuilds := m.state.(Rebuilder)
+	if err == nil && (rebuilds || m.definition.codec == nil || m.definition.codec.Foreign()) {
 		// Code of the program reads this state. If that fails, it must not be committed: no command could mend it.
-		again := stateMachine[S]{definition: m.definition}
+		again := stateMachine{definition: m.definition}
 		err = again.restore(bytes.NewBuffer(bytes.Clone(b[len(dst):])), &stateReading{object: true})
 	}
 	return b, err
 }
 
 // Renew implements typedef.Machine.
-func (m *stateMachine[S]) Renew() (ok bool) {
-	if _, rebuilds := any(m.state).(Rebuilder); rebuilds || m.definition.codec == nil {
+func (m *stateMachine) Renew() (ok bool) {
+	if _, rebuilds := m.state.(Rebuilder); rebuilds || m.definition.codec == nil {
 		return false
 	}
-	m.state, ok = codec.Copy(m.state)
+	if m.state, ok = codec.Copy(m.state); !ok {
+		m.state = m.definition.state.none
+	}
 	return ok
 }
 
-func (m *stateMachine[S]) appendObject(dst []byte) ([]byte, error) {
+func (m *stateMachine) appendObject(dst []byte) ([]byte, error) {
 	d := m.definition
 	if d.codec != nil {
 		return d.codec.AppendWhole(d.appendStateHead(dst, formatFields), m.current(), m.drift)
@@ -146,7 +156,7 @@ func (m *stateMachine[S]) appendObject(dst []byte) ([]byte, error) {
 }
 
 // LoadObject implements typedef.Machine.
-func (m *stateMachine[S]) LoadObject(b []byte) *typedef.Drift {
+func (m *stateMachine) LoadObject(b []byte) *typedef.Drift {
 	refusal := func(queries bool, format string, args ...any) *typedef.Drift {
 		drift := &typedef.Drift{Detail: fmt.Sprintf(format, args...)}
 		if drift.Commands = fmt.Errorf("%s: %w", drift.Detail, ErrStateMismatch); queries {

@@ -48,6 +48,11 @@ const (
 //
 // Call OnDemand in package variables. It panics if a field is not valid. It returns d.
 func (d *Definition[S]) OnDemand(o OnDemand) *Definition[S] {
+	d.core.setOnDemand(o)
+	return d
+}
+
+func (d *definition) setOnDemand(o OnDemand) {
 	d.mustBeOpen()
 	o.Replicas, o.MaxGroups = cmp.Or(o.Replicas, 3), cmp.Or(o.MaxGroups, 100_000)
 	o.MaxLingering = cmp.Or(o.MaxLingering, max(o.MaxGroups, 100_000))
@@ -61,7 +66,7 @@ func (d *Definition[S]) OnDemand(o OnDemand) *Definition[S] {
 		Query: func(name string, now time.Time, query []byte) ([]byte, error) {
 			meta := Meta{Name: name, Time: now, Behavior: d.behavior}
 			typedef.SetView(&meta, typedef.View{Blank: true})
-			result, err := d.NewMachine().(*stateMachine[S]).QueryWith(meta, query)
+			result, err := d.newMachine().QueryWith(meta, query)
 			if err != nil { // if a method of the error panics, that must count as a panic of the query
 				_, _ = err.Error(), errors.Is(err, ErrPanicked)
 			}
@@ -72,11 +77,10 @@ func (d *Definition[S]) OnDemand(o OnDemand) *Definition[S] {
 		c.Type, c.OnDemand = d.name, create
 		return c
 	}}
-	return d
 }
 
 // RemoveAfter tells the engine after which time without use a group ends.
-func (m *stateMachine[S]) RemoveAfter() time.Duration { return m.definition.removeAfter }
+func (m *stateMachine) RemoveAfter() time.Duration { return m.definition.removeAfter }
 
 // MaxGroups tells package fleet how many groups of the type there may be, 0 for no limit.
-func (m *stateMachine[S]) MaxGroups() int { return m.definition.maxGroups }
+func (m *stateMachine) MaxGroups() int { return m.definition.maxGroups }

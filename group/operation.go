@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
@@ -22,14 +22,25 @@ type None struct{}
 
 // An Operation is a command or a query on a state of type S, with an argument of type A and a result of type R. It is safe
 // for concurrent use.
-type Operation[S, A, R any] struct {
-	definition       *Definition[S]
+type Operation[S, A, R any] struct{ core *operation }
+
+// operation is the core of an Operation or Operation0.
+type operation struct {
+	definition       *definition
 	info             OperationInfo
-	fn               func(Meta, *S, A) (R, error)
+	fn               func(meta Meta, state, arg any) (result any, err error)
 	argument, result *codec.Codec
 	bit              uint64 // see stateMachine.ran
 	frees            bool   // see FreesSpace
 	creation         creation
+	replies          func() *codec.Codec // see replyCodec
+}
+
+// An operationFunc is the function that a program gives for an operation.
+type operationFunc struct {
+	argument, result any // nil pointers that give the types
+	missing          bool
+	run              func(meta Meta, state, arg any) (result any, err error)
 }
 
 // Command adds a command to a type. fn may change the state. The caller gets its result, or its error as a [MachineError]. In an
@@ -39,40 +50,48 @@ type Operation[S, A, R any] struct {
 // Call it in package variables. It panics if the name is invalid or taken, if A or R cannot be encoded (see [Define]), or if
 // a node already uses the type.
 func Command[S, A, R any](d *Definition[S], name string, fn func(*S, A) (R, error)) *Operation[S, A, R] {
-	return newOperation(d, name, false, withoutMeta(fn))
+	return &Operation[S, A, R]{d.core.addOperation(name, false, withoutMeta(fn))}
 }
 
 // CommandWithMeta is [Command] for a function that needs a [Meta]: to use tables, streams, timers, effects, messages, [End] or the time.
 func CommandWithMeta[S, A, R any](d *Definition[S], name string, fn func(Meta, *S, A) (R, error)) *Operation[S, A, R] {
-	return newOperation(d, name, false, fn)
+	return &Operation[S, A, R]{d.core.addOperation(name, false, withMeta(fn))}
 }
 
 // Query adds a query to a type. fn must not change the state: it runs concurrently with other queries. Otherwise Query is
 // like [Command].
 func Query[S, A, R any](d *Definition[S], name string, fn func(*S, A) (R, error)) *Operation[S, A, R] {
-	return newOperation(d, name, true, withoutMeta(fn))
+	return &Operation[S, A, R]{d.core.addOperation(name, true, withoutMeta(fn))}
 }
 
 // QueryWithMeta is [Query] for a function that needs a [Meta], usually to read tables and streams. Use [Meta.Now] for
 // the current time: [Meta].Time is that of the group's last log entry, so in an idle group it may be long ago.
 func QueryWithMeta[S, A, R any](d *Definition[S], name string, fn func(Meta, *S, A) (R, error)) *Operation[S, A, R] {
-	return newOperation(d, name, true, fn)
+	return &Operation[S, A, R]{d.core.addOperation(name, true, withMeta(fn))}
 }
 
-// withoutMeta returns nil if fn is nil.
-func withoutMeta[S, A, R any](fn func(*S, A) (R, error)) func(Meta, *S, A) (R, error) {
-	if fn == nil {
-		return nil
-	}
-	return func(_ Meta, s *S, a A) (R, error) { return fn(s, a) }
+//go:noinline
+func withoutMeta[S, A, R any](fn func(*S, A) (R, error)) operationFunc {
+	return operationFunc{(*A)(nil), (*R)(nil), fn == nil, func(_ Meta, state, arg any) (any, error) {
+		result, err := fn(state.(*S), *arg.(*A))
+		return &result, err
+	}}
 }
 
-func newOperation[S, A, R any](d *Definition[S], name string, query bool, fn func(Meta, *S, A) (R, error)) *Operation[S, A, R] {
-	argument, result := reflect.TypeFor[A](), reflect.TypeFor[R]()
-	o := &Operation[S, A, R]{definition: d, fn: fn, info: OperationInfo{
+//go:noinline
+func withMeta[S, A, R any](fn func(Meta, *S, A) (R, error)) operationFunc {
+	return operationFunc{(*A)(nil), (*R)(nil), fn == nil, func(meta Meta, state, arg any) (any, error) {
+		result, err := fn(meta, state.(*S), *arg.(*A))
+		return &result, err
+	}}
+}
+
+func (d *definition) addOperation(name string, query bool, fn operationFunc) *operation {
+	argument, result := typeAt(fn.argument), typeAt(fn.result)
+	o := &operation{definition: d, fn: fn.run, info: OperationInfo{
 		Name: name, Query: query, Argument: describeJSON(argument), Result: describeJSON(result), ArgumentType: argument, ResultType: result,
 	}}
-	err := checkDefinition(name, maxOperationName, fn == nil)
+	err := checkDefinition(name, maxOperationName, fn.missing)
 	if err == nil {
 		if o.argument, err = codec.New(argument, false); err != nil {
 			err = fmt.Errorf("the argument cannot be encoded: %w", err)
@@ -91,6 +110,7 @@ func newOperation[S, A, R any](d *Definition[S], name string, query bool, fn fun
 	}
 	d.mustBeOpen()
 	o.bit = 1 << (len(d.operations) % 64)
+	o.replies = sync.OnceValue(func() *codec.Codec { return replyCodec(argument, result) })
 	d.operations[name] = o
 	return o
 }
@@ -98,10 +118,15 @@ func newOperation[S, A, R any](d *Definition[S], name string, query bool, fn fun
 // Call sends the operation to a group and returns its result. c is usually a node of the fleet. If the operation itself
 // returned an error, the error is a [MachineError]. For all other errors, [OutcomeOf] says whether a command was applied.
 func (o *Operation[S, A, R]) Call(ctx context.Context, c Caller, group string, arg A, opts ...CallOption) (R, error) {
-	b, err := o.encode(group, &arg)
+	var result R
+	err := o.core.call(ctx, c, group, &arg, &result, opts)
+	return result, err
+}
+
+func (o *operation) call(ctx context.Context, c Caller, group string, arg, result any, opts []CallOption) error {
+	b, err := o.encode(group, arg)
 	if err != nil {
-		var none R
-		return none, err
+		return err
 	}
 	if len(opts) == 0 {
 		opts = o.options()
@@ -113,11 +138,11 @@ func (o *Operation[S, A, R]) Call(ctx context.Context, c Caller, group string, a
 		send = c.Query
 	}
 	answer, err := send(ctx, group, b, opts...)
-	return o.decode(group, answer, err)
+	return o.decode(group, answer, err, result)
 }
 
 // encode returns the command or query for an argument.
-func (o *Operation[S, A, R]) encode(group string, arg *A) ([]byte, error) {
+func (o *operation) encode(group string, arg any) ([]byte, error) {
 	b, err := o.argument.Append(appendOperation(make([]byte, 0, 64), o.info.Name), arg)
 	if err != nil {
 		return nil, fmt.Errorf("%s of group %q: %w: %w", o.info.Name, group, ErrInvalidArgument, err)
@@ -125,77 +150,56 @@ func (o *Operation[S, A, R]) encode(group string, arg *A) ([]byte, error) {
 	return b, nil
 }
 
-// decode returns the result for the answer of a group.
-func (o *Operation[S, A, R]) decode(group string, answer []byte, err error) (R, error) {
-	var result, none R
+// decode reads the answer of a group into a zero result. After an error, that is still zero.
+func (o *operation) decode(group string, answer []byte, err error, result any) error {
 	if err != nil {
-		return none, o.explain(err)
+		return o.explain(err)
 	}
-	if err := o.result.Decode(answer, &result); err != nil {
-		return none, o.unreadable(group, err)
+	if err := o.result.Decode(answer, result); err != nil {
+		setZero(result)
+		return o.unreadable(group, err)
 	}
-	return result, nil
+	return nil
 }
 
-func (o *Operation[S, A, R]) unreadable(group string, err error) error {
+func (o *operation) unreadable(group string, err error) error {
 	return o.info.afterRun(fmt.Errorf("%s of group %q was carried out, but its result cannot be read: run the same version of the program on all nodes: %w", o.info.Name, group, err))
 }
 
-// operation is an Operation of any type.
-type operation interface {
-	describe() OperationInfo
-	argumentFromJSON(ctx context.Context, body []byte) (payload []byte, err error)
-	resultToJSON(ctx context.Context, payload []byte) ([]byte, error)
-	explain(error) error
-	options() []CallOption
-	needsObject() bool
+func (o *operation) check(payload []byte, rules int, strict bool) error {
+	return o.readArgument(payload, newValue(o.info.ArgumentType), rules, strict)
 }
 
-// stateOperation is an operation on a state of type S.
-type stateOperation[S any] interface {
-	operation
-	run(meta Meta, state *S, payload []byte) ([]byte, error)
-	check(payload []byte, rules int, strict bool) error
-	mark() uint64
-	reply(operation, from string, payload, result []byte, failure error, rules int) []byte
-}
-
-func (o *Operation[S, A, R]) mark() uint64 { return o.bit }
-
-func (o *Operation[S, A, R]) describe() OperationInfo { return o.info }
-
-func (o *Operation[S, A, R]) check(payload []byte, rules int, strict bool) error {
-	return o.readArgument(payload, new(A), rules, strict)
-}
-
-func (o *Operation[S, A, R]) readArgument(payload []byte, arg *A, rules int, strict bool) (err error) {
+func (o *operation) readArgument(payload []byte, arg any, rules int, strict bool) (err error) {
 	if c := o.argument.Under(rules); !strict {
 		err = c.Decode(payload, arg)
 	} else if unknown, failed := readWhole(c, payload, arg); failed != nil {
 		err = failed
 	} else if len(unknown) > 0 {
-		return &typedef.Unreadable{Err: fmt.Errorf("%w: operation %q: in the leader's build, %s has no field %s", ErrInvalidArgument, o.info.Name, reflect.TypeFor[A](), strings.Join(unknown, ", "))}
+		return &typedef.Unreadable{Err: fmt.Errorf("%w: operation %q: in the leader's build, %s has no field %s",
+			ErrInvalidArgument, o.info.Name, o.info.ArgumentType, strings.Join(unknown, ", "))}
 	}
 	if err != nil {
 		// The reason is left out: its text may differ between releases, and all replicas must give the same answer.
-		return &typedef.Unreadable{Err: fmt.Errorf("%w: operation %q: the bytes are not the encoding of %s", ErrInvalidArgument, o.info.Name, reflect.TypeFor[A]())}
+		return &typedef.Unreadable{Err: fmt.Errorf("%w: operation %q: the bytes are not the encoding of %s",
+			ErrInvalidArgument, o.info.Name, o.info.ArgumentType)}
 	}
 	return nil
 }
 
-func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, error) {
-	var arg A
-	if err := o.readArgument(payload, &arg, meta.Rules, meta.command().Strict); err != nil {
+func (o *operation) run(meta *Meta, state any, payload []byte) ([]byte, error) {
+	arg := newValue(o.info.ArgumentType)
+	if err := o.readArgument(payload, arg, meta.Rules, meta.command().Strict); err != nil {
 		return nil, err
 	}
-	if err := o.checkExistence(&meta); err != nil {
+	if err := o.checkExistence(meta); err != nil {
 		return nil, err
 	}
-	result, err := o.fn(meta, state, arg)
+	result, err := o.fn(*meta, state, arg)
 	if err != nil {
 		return nil, err
 	}
-	b, err := o.result.Under(meta.Rules).Append(nil, &result)
+	b, err := o.result.Under(meta.Rules).Append(nil, result)
 	if err != nil && meta.command().Strict {
 		err = fmt.Errorf("%v: %w", err, ErrCannotEncode)
 	} else if err != nil && !o.info.Query && meta.has(feature.LostResults) {
@@ -205,7 +209,7 @@ func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, e
 }
 
 // explain adds to a machine's error the operation's name and the registered errors that it stands for.
-func (o *Operation[S, A, R]) explain(err error) error {
+func (o *operation) explain(err error) error {
 	err = o.asNotFound(err)
 	id, registered := errorid.In(err), &o.definition.sentinels
 	if call, ok := err.(*CallError); ok && id != "" {

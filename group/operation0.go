@@ -7,69 +7,71 @@ import (
 )
 
 // An Operation0 is an [Operation] without an argument.
-type Operation0[S, R any] struct{ with *Operation[S, None, R] }
+type Operation0[S, R any] struct{ core *operation }
 
 // Command0 is [Command] for a function without an argument.
 func Command0[S, R any](d *Definition[S], name string, fn func(*S) (R, error)) *Operation0[S, R] {
-	return &Operation0[S, R]{newOperation(d, name, false, onlyState(fn))}
+	return &Operation0[S, R]{d.core.addOperation(name, false, onlyState(fn))}
 }
 
 // Command0WithMeta is [CommandWithMeta] for a function without an argument.
 func Command0WithMeta[S, R any](d *Definition[S], name string, fn func(Meta, *S) (R, error)) *Operation0[S, R] {
-	return &Operation0[S, R]{newOperation(d, name, false, withoutArgument(fn))}
+	return &Operation0[S, R]{d.core.addOperation(name, false, withoutArgument(fn))}
 }
 
 // Query0 is [Query] for a function without an argument.
 func Query0[S, R any](d *Definition[S], name string, fn func(*S) (R, error)) *Operation0[S, R] {
-	return &Operation0[S, R]{newOperation(d, name, true, onlyState(fn))}
+	return &Operation0[S, R]{d.core.addOperation(name, true, onlyState(fn))}
 }
 
 // Query0WithMeta is [QueryWithMeta] for a function without an argument.
 func Query0WithMeta[S, R any](d *Definition[S], name string, fn func(Meta, *S) (R, error)) *Operation0[S, R] {
-	return &Operation0[S, R]{newOperation(d, name, true, withoutArgument(fn))}
+	return &Operation0[S, R]{d.core.addOperation(name, true, withoutArgument(fn))}
 }
 
-// onlyState returns nil if fn is nil.
-func onlyState[S, R any](fn func(*S) (R, error)) func(Meta, *S, None) (R, error) {
-	if fn == nil {
-		return nil
-	}
-	return func(_ Meta, s *S, _ None) (R, error) { return fn(s) }
+//go:noinline
+func onlyState[S, R any](fn func(*S) (R, error)) operationFunc {
+	return operationFunc{(*None)(nil), (*R)(nil), fn == nil, func(_ Meta, state, _ any) (any, error) {
+		result, err := fn(state.(*S))
+		return &result, err
+	}}
 }
 
-// withoutArgument returns nil if fn is nil.
-func withoutArgument[S, R any](fn func(Meta, *S) (R, error)) func(Meta, *S, None) (R, error) {
-	if fn == nil {
-		return nil
-	}
-	return func(m Meta, s *S, _ None) (R, error) { return fn(m, s) }
+//go:noinline
+func withoutArgument[S, R any](fn func(Meta, *S) (R, error)) operationFunc {
+	return operationFunc{(*None)(nil), (*R)(nil), fn == nil, func(meta Meta, state, _ any) (any, error) {
+		result, err := fn(meta, state.(*S))
+		return &result, err
+	}}
 }
 
 // Call is [Operation.Call] without an argument.
 func (o *Operation0[S, R]) Call(ctx context.Context, c Caller, group string, opts ...CallOption) (R, error) {
-	return o.with.Call(ctx, c, group, None{}, opts...)
+	var result R
+	err := o.core.call(ctx, c, group, &None{}, &result, opts)
+	return result, err
 }
 
 // Watch is [Operation.Watch] without an argument.
 func (o *Operation0[S, R]) Watch(ctx context.Context, c Caller, group string) iter.Seq2[R, error] {
-	return o.with.Watch(ctx, c, group, None{})
+	return typedWatch[R](ctx, c, o.core, group, &None{})
 }
 
 // Schedule is [Operation.Schedule] without an argument.
 func (o *Operation0[S, R]) Schedule(meta Meta, key string, at time.Time) error {
-	return o.with.Schedule(meta, key, at, None{})
+	return o.core.schedule(&meta, key, at, &None{})
 }
 
 // Cancel is [Operation.Cancel].
-func (o *Operation0[S, R]) Cancel(meta Meta, key string) { o.with.Cancel(meta, key) }
+func (o *Operation0[S, R]) Cancel(meta Meta, key string) { o.core.cancel(&meta, key) }
 
 // ScheduleEvery is [Operation.ScheduleEvery] without an argument.
 func (o *Operation0[S, R]) ScheduleEvery(meta Meta, key string, first time.Time, every time.Duration) error {
-	return o.with.ScheduleEvery(meta, key, first, every, None{})
+	return o.core.scheduleEvery(&meta, key, first, every, &None{})
 }
 
 // Timers is [Operation.Timers].
-func (o *Operation0[S, R]) Timers(meta Meta) ([]Timer, error) { return o.with.Timers(meta) }
+func (o *Operation0[S, R]) Timers(meta Meta) ([]Timer, error) { return o.core.timers(&meta) }
 
 // GiveUp is [Operation.GiveUp] without an argument.
-func (o *Operation0[S, R]) GiveUp() error { return o.with.GiveUp(None{}) }
+func (o *Operation0[S, R]) GiveUp() error { return o.core.endEffect(&None{}, false) }

@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	. "github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 )
 
@@ -18,7 +19,7 @@ type alarm struct {
 }
 
 func (a *alarm) Command(_ context.Context, _ string, command []byte, _ ...CallOption) ([]byte, error) {
-	return a.machine.(*stateMachine[tally]).ApplyWith(Meta{Time: time.Unix(100, 0)}, command, a)
+	return a.machine.(typedMachine).ApplyWith(Meta{Time: time.Unix(100, 0)}, command, a)
 }
 
 func (a *alarm) Schedule(_, _ string, at time.Time, command []byte) error {

@@ -1,9 +1,10 @@
-package group
+package group_test
 
 import (
 	"testing"
 	"time"
 
+	. "github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 )
 

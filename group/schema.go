@@ -10,54 +10,51 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
-type withArgument interface{ argumentCodec() *codec.Codec }
-
-func (o *Operation[S, A, R]) argumentCodec() *codec.Codec { return o.argument }
-func (a *Action[S, A]) argumentCodec() *codec.Codec       { return a.argument }
-
 // Schema describes what the type stores, for package grouptest.
-func (m *stateMachine[S]) Schema() typedef.Schema {
+func (m *stateMachine) Schema() typedef.Schema {
 	d := m.definition
 	s := typedef.Schema{Version: d.version, States: map[int]*codec.Codec{d.version: d.codec}, Commands: map[string]*codec.Codec{}, Effects: map[string]*codec.Codec{}, Tables: d.tables}
 	maps.Copy(s.States, d.former)
 	for name, o := range d.operations {
-		if !o.describe().Query {
-			s.Commands[name] = o.(withArgument).argumentCodec()
+		if !o.info.Query {
+			s.Commands[name] = o.argument
 		}
 	}
 	for name, a := range d.actions {
-		if effect, ok := a.(withArgument); ok { // else a consumer
-			s.Effects[name] = effect.argumentCodec()
+		if e, ok := a.(*effect); ok { // else a consumer
+			s.Effects[name] = e.argument
 		}
 	}
 	return s
 }
 
-func (t *typedDefinition[S]) Published() appversion.Schema {
+func (d *definition) Published() appversion.Schema {
 	describe := func(c *codec.Codec) appversion.Struct {
 		return appversion.Struct{Shapes: c.Shapes(), Former: c.Former()}
 	}
-	s := appversion.Schema{Version: t.version, Migrates: slices.Sorted(maps.Keys(t.former)), Arguments: map[string]appversion.Struct{}}
-	if t.codec != nil {
-		s.State = describe(t.codec)
+	s := appversion.Schema{
+		Version: d.version, Migrates: slices.Sorted(maps.Keys(d.former)), Arguments: map[string]appversion.Struct{},
 	}
-	for name, o := range t.operations {
-		if !t.object && !o.describe().Query {
-			s.Arguments[name] = describe(o.(withArgument).argumentCodec())
+	if d.codec != nil {
+		s.State = describe(d.codec)
+	}
+	for name, o := range d.operations {
+		if !d.object && !o.info.Query {
+			s.Arguments[name] = describe(o.argument)
 		}
 	}
 	return s
 }
 
-func (t *typedDefinition[S]) Stored(object []byte) appversion.Stored {
+func (d *definition) Stored(object []byte) appversion.Stored {
 	rest := bytes.NewBuffer(object)
 	version, format, err := readStateHead(rest)
 	if err != nil {
 		return appversion.Stored{}
 	}
-	c := t.former[version]
-	if version == t.version {
-		c = t.codec
+	c := d.former[version]
+	if version == d.version {
+		c = d.codec
 	}
 	if c == nil || format != formatFields {
 		return appversion.Stored{Version: version}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
@@ -24,9 +23,9 @@ const (
 var errFormat = errors.New("unknown format: run the release that wrote it")
 
 // stateMachine is the Machine of a Definition.
-type stateMachine[S any] struct {
-	definition *Definition[S]
-	state      *S           // nil if the constructor of an object has panicked, see current
+type stateMachine struct {
+	definition *definition
+	state      any          // a *S, which is nil if the constructor of an object has panicked, see current
 	ran        uint64       // the bits of the commands that ran; with more than 64 operations, some share a bit
 	rules      int          // by which snapshots are written, see codec.Codec.Under
 	at         *Meta        // see QueriesAt
@@ -35,34 +34,40 @@ type stateMachine[S any] struct {
 }
 
 // current returns the state, and calls the constructor again if there is none. It does not change m, since queries run concurrently.
-func (m *stateMachine[S]) current() *S {
-	if m.state == nil {
-		return m.definition.newState()
+func (m *stateMachine) current() any {
+	if m.lacksState() {
+		return m.definition.state.construct()
 	}
 	return m.state
 }
 
-func (m *stateMachine[S]) Apply(meta Meta, command []byte) ([]byte, error) {
+func (m *stateMachine) lacksState() bool { return m.state == m.definition.state.none }
+
+func (m *stateMachine) Apply(meta Meta, command []byte) ([]byte, error) {
+	return m.apply(&meta, command)
+}
+
+func (m *stateMachine) apply(meta *Meta, command []byte) ([]byte, error) {
 	meta.Time, meta.typeName, m.rules = meta.Time.UTC(), m.definition.name, meta.Rules
 	return m.run(meta, command, false)
 }
 
 // ApplyWith is Apply for the engine, whose commands can set timers, start effects and end their group.
-func (m *stateMachine[S]) ApplyWith(meta Meta, command []byte, o outbox.Outbox) ([]byte, error) {
+func (m *stateMachine) ApplyWith(meta Meta, command []byte, o outbox.Outbox) ([]byte, error) {
 	meta.command().Outbox = o
-	return m.Apply(meta, command)
+	return m.apply(&meta, command)
 }
 
 // Footprint implements typedef.Machine.
-func (m *stateMachine[S]) Footprint(sample int) int64 {
-	if m.definition.codec == nil || m.state == nil {
+func (m *stateMachine) Footprint(sample int) int64 {
+	if m.definition.codec == nil || m.lacksState() {
 		return 0
 	}
 	return m.definition.codec.Footprint(m.state, sample)
 }
 
 // Act runs an effect for the engine.
-func (m *stateMachine[S]) Act(ctx context.Context, c Caller, action, id string, arg []byte) error {
+func (m *stateMachine) Act(ctx context.Context, c Caller, action, id string, arg []byte) error {
 	a, err := m.definition.findAction(action)
 	if err != nil {
 		return err
@@ -71,7 +76,7 @@ func (m *stateMachine[S]) Act(ctx context.Context, c Caller, action, id string, 
 }
 
 // EffectToJSON returns the argument of an effect in JSON, to show it.
-func (m *stateMachine[S]) EffectToJSON(action string, arg []byte) ([]byte, error) {
+func (m *stateMachine) EffectToJSON(action string, arg []byte) ([]byte, error) {
 	a, err := m.definition.findAction(action)
 	if err != nil {
 		return nil, err
@@ -80,21 +85,21 @@ func (m *stateMachine[S]) EffectToJSON(action string, arg []byte) ([]byte, error
 }
 
 // SnapshotUnder tells the machine which version of the rules all readers of its next snapshot know, for the engine.
-func (m *stateMachine[S]) SnapshotUnder(rules int) { m.rules = rules }
+func (m *stateMachine) SnapshotUnder(rules int) { m.rules = rules }
 
 // State returns the state itself, for package grouptest.
-func (m *stateMachine[S]) State() any { return m.current() }
+func (m *stateMachine) State() any { return m.current() }
 
 // EqualBytes tells the engine whether equal states have equal snapshots, so that replicas can be compared.
-func (m *stateMachine[S]) EqualBytes() bool {
+func (m *stateMachine) EqualBytes() bool {
 	return m.definition.codec != nil && !m.definition.codec.Foreign()
 }
 
 // CommandsRun returns the names of the commands that ran since the last call, for the engine.
-func (m *stateMachine[S]) CommandsRun() []string {
+func (m *stateMachine) CommandsRun() []string {
 	var names []string
 	for name, o := range m.definition.operations {
-		if !o.describe().Query && m.ran&o.mark() != 0 {
+		if !o.info.Query && m.ran&o.bit != 0 {
 			names = append(names, name)
 		}
 	}
@@ -102,29 +107,30 @@ func (m *stateMachine[S]) CommandsRun() []string {
 	return names
 }
 
-func (m *stateMachine[S]) Query(query []byte) ([]byte, error) {
+func (m *stateMachine) Query(query []byte) ([]byte, error) {
+	var meta Meta
 	if m.at != nil {
-		return m.run(*m.at, query, true)
+		meta = *m.at
 	}
-	return m.run(Meta{}, query, true)
+	return m.run(&meta, query, true)
 }
 
 // QueriesAt sets the Meta of Query, for a machine inside another.
-func (m *stateMachine[S]) QueriesAt(meta Meta) { m.at = &meta }
+func (m *stateMachine) QueriesAt(meta Meta) { m.at = &meta }
 
 // QueryWith is Query for the engine, which knows the last entry that the state contains.
-func (m *stateMachine[S]) QueryWith(meta Meta, query []byte) ([]byte, error) {
-	return m.run(meta, query, true)
+func (m *stateMachine) QueryWith(meta Meta, query []byte) ([]byte, error) {
+	return m.run(&meta, query, true)
 }
 
-func (m *stateMachine[S]) run(meta Meta, b []byte, query bool) ([]byte, error) {
+func (m *stateMachine) run(meta *Meta, b []byte, query bool) ([]byte, error) {
 	o, payload, err := m.definition.find(b, query)
 	if err != nil {
 		return nil, err
 	}
 	if !query {
-		m.ran |= o.mark()
-		if m.state == nil {
+		m.ran |= o.bit
+		if m.lacksState() {
 			m.state = m.current()
 		}
 	}
@@ -136,19 +142,19 @@ func (m *stateMachine[S]) run(meta Meta, b []byte, query bool) ([]byte, error) {
 }
 
 // find returns the operation of a command or query, and its encoded argument.
-func (d *Definition[S]) find(b []byte, query bool) (stateOperation[S], []byte, error) {
+func (d *definition) find(b []byte, query bool) (*operation, []byte, error) {
 	name, payload, err := splitOperation(b)
 	if err != nil {
 		return nil, nil, &typedef.Unreadable{Err: err}
 	}
 	o := d.operations[string(name)]
-	if o == nil || o.describe().Query != query {
+	if o == nil || o.info.Query != query {
 		return nil, nil, &typedef.Unreadable{Err: fmt.Errorf("type %q has no %s %q: %w", d.name, kindOf(query), name, ErrUnknownOperation)}
 	}
 	return o, payload, nil
 }
 
-func (m *stateMachine[S]) Snapshot() (func(io.Writer) error, error) {
+func (m *stateMachine) Snapshot() (func(io.Writer) error, error) {
 	write, inPlace, err := m.SnapshotInPlace()
 	if err != nil || !inPlace {
 		return write, err
@@ -162,23 +168,22 @@ func (m *stateMachine[S]) Snapshot() (func(io.Writer) error, error) {
 
 // SnapshotInPlace is Snapshot for callers that can stop commands: if inPlace is set, the state must not change until write
 // has returned. This saves a copy of the state.
-func (m *stateMachine[S]) SnapshotInPlace() (write func(io.Writer) error, inPlace bool, err error) {
+func (m *stateMachine) SnapshotInPlace() (write func(io.Writer) error, inPlace bool, err error) {
 	format, state, rules := byte(formatFields), m.state, m.rules
-	if state == nil && m.definition.object {
+	if m.lacksState() && m.definition.object {
 		if state, err = m.definition.tryNewState(); err != nil {
 			return nil, false, m.failed("snapshot", err)
 		}
 	}
 	var own func(io.Writer) error
-	switch s := any(state).(type) {
-	case Snapshotter:
+	if s, ok := state.(Snapshotter); ok {
 		format = formatSnapshotter
 		if own, err = s.Snapshot(); err != nil {
 			return nil, false, m.failed("snapshot", err)
 		}
-	case Cloner[S]:
-		state = s.Clone()
-	default:
+	} else if clone, ok := m.definition.state.clone(state); ok {
+		state = clone
+	} else {
 		inPlace = true
 	}
 	return func(w io.Writer) error {
@@ -192,7 +197,7 @@ func (m *stateMachine[S]) SnapshotInPlace() (write func(io.Writer) error, inPlac
 	}, inPlace, nil
 }
 
-func (m *stateMachine[S]) Restore(r io.Reader) error {
+func (m *stateMachine) Restore(r io.Reader) error {
 	var how stateReading
 	err := m.restore(r, &how)
 	if m.dropped = nil; how.drift != nil && len(how.drift.Unknown) > 0 {
@@ -208,18 +213,18 @@ type stateReading struct {
 	migrated bool
 }
 
-func (m *stateMachine[S]) restore(r io.Reader, how *stateReading) error {
+func (m *stateMachine) restore(r io.Reader, how *stateReading) error {
 	d := m.definition
 	version, format, err := readStateHead(r)
 	if err != nil {
 		return err
 	}
-	var state *S
+	var state any
 	if migrate := d.migrations[version]; migrate != nil {
 		how.migrated = true
 		state, err = migrate(r, format, how)
 	} else if version == d.version {
-		state, err = readState(r, format, d.codec, d.newState, how)
+		state, err = readState(r, format, d.codec, &d.state, how)
 	} else {
 		err = fmt.Errorf("%w (the state has version %d, in this program it has %d)", errFormat, version, d.version)
 	}
@@ -229,19 +234,19 @@ func (m *stateMachine[S]) restore(r io.Reader, how *stateReading) error {
 	return err
 }
 
-// newStateCodec returns the codec for the snapshots of a state, nil if it is a Snapshotter.
-func newStateCodec[S any]() (*codec.Codec, error) {
-	if _, own := any((*S)(nil)).(Snapshotter); own {
+// newStateCodec returns the codec for the snapshots of a state, nil if it is a Snapshotter. The pointer may be nil.
+func newStateCodec(state any) (*codec.Codec, error) {
+	if _, own := state.(Snapshotter); own {
 		return nil, nil
 	}
-	c, err := codec.New(reflect.TypeFor[S](), true)
+	c, err := codec.New(typeAt(state), true)
 	if err != nil {
 		return nil, fmt.Errorf("the state cannot be encoded: %w; or implement group.Snapshotter", err)
 	}
 	return c, nil
 }
 
-func (d *Definition[S]) appendStateHead(dst []byte, format byte) []byte {
+func (d *definition) appendStateHead(dst []byte, format byte) []byte {
 	if d.version > 1 {
 		dst = append(dst, formatVersion, byte(d.version))
 	}
@@ -258,23 +263,23 @@ func readStateHead(r io.Reader) (version int, format byte, err error) {
 }
 
 // readState reads the state of a snapshot after its head. c is that of newStateCodec.
-func readState[S any](r io.Reader, format byte, c *codec.Codec, newState func() *S, how *stateReading) (*S, error) {
-	var state *S
+func readState(r io.Reader, format byte, c *codec.Codec, t *stateType, how *stateReading) (any, error) {
+	var state any
 	var err error
 	switch {
 	case c == nil && format == formatSnapshotter:
-		state = newState()
-		if err := any(state).(Snapshotter).Restore(r); err != nil {
+		state = t.construct()
+		if err := state.(Snapshotter).Restore(r); err != nil {
 			return nil, err
 		}
 	case c != nil && format == formatFields && how.object:
-		state = new(S)
+		state = t.zero()
 		if how.drift, err = c.DecodeDrift(r.(*bytes.Buffer).Bytes(), state, true); err != nil {
 			return nil, err
 		}
 		if len(how.drift.Missing) > 0 {
-			defaults := new(S) // a copy, since the constructor may give all states the same map
-			b, err := c.AppendWhole(nil, newState(), nil)
+			defaults := t.zero() // a copy, since the constructor may give all states the same map
+			b, err := c.AppendWhole(nil, t.construct(), nil)
 			if err = cmp.Or(err, c.Decode(b, defaults)); err != nil {
 				return nil, fmt.Errorf("the state of a new group: %w", err)
 			}
@@ -290,7 +295,7 @@ func readState[S any](r io.Reader, format byte, c *codec.Codec, newState func() 
 			whole := bytes.NewReader(b)
 			r, sized = whole, whole
 		}
-		state = new(S) // not newState(): its maps may have entries that are not in the snapshot
+		state = t.zero() // not the constructor: its maps may have entries that are not in the snapshot
 		if how.drift, err = c.ReadDrift(r, sized.Len(), state); err != nil {
 			return nil, err
 		}
@@ -307,7 +312,7 @@ func rebuild(state any) error {
 	return nil
 }
 
-func (m *stateMachine[S]) failed(doing string, err error) error {
+func (m *stateMachine) failed(doing string, err error) error {
 	if err == nil {
 		return nil
 	}

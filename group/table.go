@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -17,19 +18,17 @@ import (
 const maxTableName = 80
 
 // A TableOf describes the rows of type R, with keys of type K, that each object of a type has. It is safe for concurrent use.
-type TableOf[K, R any] struct {
-	rowType[R]
-	keys *tables.KeyFormat[K]
-}
+type TableOf[K, R any] struct{ core *table }
 
-// rowType is the part of a table that does not depend on the type of its key.
-type rowType[R any] struct {
+// table is the core of a TableOf.
+type table struct {
 	declaration
-	format  *tables.Format[R]
-	primary func(R) []byte
-	indexes []func(R, [][]byte) tables.KeySet
+	form    *tables.Form
+	keys    *tables.KeyFormat
+	primary func(row any) []byte
+	indexes []*rowKeys
 
-	checkKeyFields func(row *R, key []byte) // nil unless they are declared
+	checkKeyFields func(row any, key []byte) // nil unless they are declared
 }
 
 // Table adds a table to a type of objects. Unlike the state, it can be large: a command costs only what it touches. key returns the key of a row,
@@ -48,42 +47,44 @@ type rowType[R any] struct {
 // Call Table in package variables. It panics if d is not from [DefineObject] or is in use, if the name is taken or is not 1 to 80 bytes of printable
 // text, if K or R break these rules, or if the type has 100 tables and streams.
 func Table[S, K, R any](d *Definition[S], name string, key func(R) K) *TableOf[K, R] {
-	keys, badKey := tables.NewKeyFormat[K]()
-	format, badRow := tables.NewFormat[R](name)
-	t := &TableOf[K, R]{keys: keys}
-	t.format, t.primary = format, func(row R) []byte { return keys.Encode(key(row)) }
-	t.declaration = declare(d, &tables.Table{Name: name, KeyShape: keys.Shape, Form: &format.Form, KeysOf: t.keysOf},
-		errors.Join(checkDefinition(name, maxTableName, key == nil), badKey, badRow))
+	return &TableOf[K, R]{d.core.addTable(name, typeAt((*R)(nil)), oneKey(key))}
+}
+
+func (d *definition) addTable(name string, row reflect.Type, key *rowKeys) *table {
+	form, badRow := tables.NewForm(name, row)
+	t := &table{form: form, keys: key.format, primary: key.one}
+	t.declaration = d.addTableOrStream(&tables.Table{Name: name, KeyShape: t.keys.Shape, Form: form, KeysOf: t.keysOf},
+		errors.Join(checkDefinition(name, maxTableName, key.missing()), key.invalid, badRow))
 	t.table.Edit, t.table.Compare = t.editor, t.comparer
 	return t
 }
 
-func (t *TableOf[K, R]) keysOf(b []byte) (tables.Keys, error) {
-	row, extra, err := t.format.Decode(b)
+func (t *table) keysOf(b []byte) (tables.Keys, error) {
+	row, extra, err := t.form.Decode(b)
 	if err != nil {
 		return tables.Keys{}, err
 	}
-	keys := t.keysFrom(&row, t.primary(row))
+	keys := t.keysFrom(row, t.primary(row))
 	keys.Extra = extra
 	return keys, nil
 }
 
 // keysFrom returns all keys of a row that equals a stored one.
-func (t *rowType[R]) keysFrom(row *R, primary []byte) tables.Keys {
+func (t *table) keysFrom(row any, primary []byte) tables.Keys {
 	if t.checkKeyFields != nil {
 		t.checkKeyFields(row, primary)
 	}
 	keys := tables.Keys{Primary: primary, Indexed: make([]tables.KeySet, len(t.indexes))}
 	buffer := make([][]byte, len(t.indexes))
-	for i, indexed := range t.indexes {
-		keys.Indexed[i] = indexed(*row, buffer[i:i:i+1])
+	for i, index := range t.indexes {
+		keys.Indexed[i] = index.all(row, buffer[i:i:i+1])
 	}
 	return keys
 }
 
 // decode returns a stored row.
-func (t *rowType[R]) decode(key, b []byte) (row R, extra tables.Extra, err error) {
-	if row, extra, err = t.format.Decode(b); err == nil && !bytes.Equal(t.primary(row), key) {
+func (t *table) decode(key, b []byte) (row any, extra tables.Extra, err error) {
+	if row, extra, err = t.form.Decode(b); err == nil && !bytes.Equal(t.primary(row), key) {
 		err = t.table.ErrOtherKey(key)
 	}
 	return row, extra, err
@@ -94,7 +95,16 @@ func (t *rowType[R]) decode(key, b []byte) (row R, extra tables.Extra, err error
 // Rows are copies: a change counts only after [Rows.Put]. A command reads its own changes, and if it fails, none of them stays. A query sees
 // the state and all tables at one moment.
 func (t *TableOf[K, R]) In(meta Meta) Rows[K, R] {
-	return Rows[K, R]{Range[K, R]{tx: t.access(meta), of: &t.rowType, keys: t.keys, selection: tables.Selection{Table: t.table}}}
+	return Rows[K, R]{Range[K, R]{t.core.in(&meta, nil)}}
+}
+
+// in returns all rows, in the order of an index unless that is nil.
+func (t *table) in(meta *Meta, x *index) rowRange {
+	r := rowRange{tx: t.access(meta), of: t, index: x, selection: tables.Selection{Table: t.table}}
+	if x != nil {
+		r.selection.Index = x.index
+	}
+	return r
 }
 
 // Rows is a table in one command or query. In a query, the methods that change it return [ErrInvalidArgument].
@@ -102,24 +112,28 @@ type Rows[K, R any] struct{ Range[K, R] }
 
 // Put stores a row, in place of the one with its key. The error is [ErrDuplicate] if a unique index has its key for another row. After an
 // error, Put has changed nothing, and the command can go on.
-func (r Rows[K, R]) Put(row R) error { return r.put(&row, false) }
+func (r Rows[K, R]) Put(row R) error { return r.core.put(&row, false) }
 
 // Insert is [Rows.Put], but returns [ErrDuplicate] if the table has a row with the key.
-func (r Rows[K, R]) Insert(row R) error { return r.put(&row, true) }
+func (r Rows[K, R]) Insert(row R) error { return r.core.put(&row, true) }
 
-func (r Rows[K, R]) put(row *R, insert bool) error {
-	t, key := r.of, r.of.primary(*row)
+func (r *rowRange) put(row any, insert bool) error {
+	t, key := r.of, r.of.primary(row)
 	return r.tx.Put(t.table, key, insert, func(buffer []byte, carried *codec.Drift) (b []byte, keys tables.Keys, err error) {
-		b, exact, err := t.format.Append(buffer, row, carried)
-		if exact && (len(t.indexes) == 0 || t.format.Flat()) { // the function of an index may sort a slice, so it gets a copy
-			keys = t.keysFrom(row, t.primary(*row)) // a function that gives another key each time must fail now
+		b, exact, err := t.form.Append(buffer, row, carried)
+		if exact && (len(t.indexes) == 0 || t.form.Flat()) { // the function of an index may sort a slice, so it gets a copy
+			keys = t.keysFrom(row, t.primary(row)) // a function that gives another key each time must fail now
 		}
 		return b, keys, err
 	})
 }
 
 // Delete removes the row with a key, and reports whether there was one. It also works while the tables are full or memory is short.
-func (r Rows[K, R]) Delete(key K) (bool, error) { return r.tx.Delete(r.of.table, r.keys.Encode(key)) }
+func (r Rows[K, R]) Delete(key K) (bool, error) { return r.core.delete(&key) }
+
+func (r *rowRange) delete(key any) (bool, error) {
+	return r.tx.Delete(r.of.table, r.of.keys.Encode(key))
+}
 
 // Rekey repairs a table that fails with [ErrStateMismatch] because its key function has changed. It looks at up to 1,000 rows or 512 KiB after a cursor,
 // or from the beginning for "", and moves each to the key that this build gives it. Call it with the cursor that it returns, in one command after
@@ -130,13 +144,22 @@ func (r Rows[K, R]) Delete(key K) (bool, error) { return r.tx.Delete(r.of.table,
 //
 // Like Delete, it works while the tables are full. A row that is in the way of another moves in the same command, so the limits of a command apply to a
 // chain of such rows: for a change like adding 1 to all keys, copy the rows to another table.
+//
+//go:noinline
 func (r Rows[K, R]) Rekey(cursor string, merge func(kept, moved R) (R, error)) (next string, err error) {
+	return r.core.rekey(cursor, merge == nil, func(kept, moved any) (any, error) {
+		row, err := merge(*kept.(*R), *moved.(*R))
+		return &row, err
+	})
+}
+
+func (r *rowRange) rekey(cursor string, missing bool, merge func(kept, moved any) (any, error)) (string, error) {
 	return r.tx.Rekey(r.of.table, cursor, func(kept, moved []byte, carried *codec.Drift) ([]byte, error) {
-		if merge == nil {
+		if missing {
 			return nil, fmt.Errorf("table %q: give Rekey a function that merges rows: %w", r.of.table.Name, ErrDuplicate)
 		}
-		first, _, badFirst := r.of.format.Decode(kept)
-		second, badSecond := r.of.format.DecodeWhole(moved)
+		first, _, badFirst := r.of.form.Decode(kept)
+		second, badSecond := r.of.form.DecodeWhole(moved)
 		if err := cmp.Or(badFirst, badSecond); err != nil {
 			return nil, err
 		}
@@ -144,24 +167,29 @@ func (r Rows[K, R]) Rekey(cursor string, merge func(kept, moved R) (R, error)) (
 		if err != nil {
 			return nil, err
 		}
-		return r.of.format.Encode(&row, carried)
+		return r.of.form.Encode(row, carried)
 	})
 }
 
 // Get returns the row with a key, and whether there is one.
 func (r Rows[K, R]) Get(key K) (R, bool, error) {
-	var none R
-	encoded := r.keys.Encode(key)
+	row, err := r.core.get(&key)
+	return valueAt[R](row), row != nil, err
+}
+
+// get returns nil if there is no row.
+func (r *rowRange) get(key any) (any, error) {
+	encoded := r.of.keys.Encode(key)
 	b, err := r.tx.Get(r.of.table, encoded)
 	if err != nil || b == nil {
-		return none, false, err
+		return nil, err
 	}
 	row, extra, err := r.of.decode(encoded, b)
 	if err != nil {
-		return none, false, r.tx.Note(err)
+		return nil, r.tx.Note(err)
 	}
 	r.tx.Decoded(r.of.table, encoded, b, extra)
-	return row, true, nil
+	return row, nil
 }
 
 // declaration is what tables and streams have in common.
@@ -172,8 +200,8 @@ type declaration struct {
 	global     *globalIndexes
 }
 
-// declare adds a table or stream to a type. It panics if that is not possible, or if invalid is not nil.
-func declare[S any](d *Definition[S], t *tables.Table, invalid error) declaration {
+// addTableOrStream panics if the type cannot have it, or if invalid is not nil.
+func (d *definition) addTableOrStream(t *tables.Table, invalid error) declaration {
 	own, s := declaration{t, d.name, d.mustBeOpen, &d.global}, d.tableSchema()
 	own.must(invalid)
 	own.must(checkFree(t.Name, s.Table(t.Name) != nil || slices.Contains(s.Dropped, t.Name), len(s.Tables), tables.MaxTables))
@@ -181,7 +209,7 @@ func declare[S any](d *Definition[S], t *tables.Table, invalid error) declaratio
 	return own
 }
 
-func (d *Definition[S]) tableSchema() *tables.Schema {
+func (d *definition) tableSchema() *tables.Schema {
 	if d.mustBeOpen(); !d.object {
 		panic(fmt.Sprintf("group: type %q: only objects have tables and streams: use group.DefineObject", d.name))
 	}
@@ -191,7 +219,7 @@ func (d *Definition[S]) tableSchema() *tables.Schema {
 	return d.tables
 }
 
-func (t *typedDefinition[S]) Tables() *tables.Schema { return t.tables }
+func (d *definition) Tables() *tables.Schema { return d.tables }
 
 // checkFree returns an error unless one more table, index or consumer can have a name.
 func checkFree(name string, taken bool, count, limit int) error {
@@ -217,7 +245,7 @@ func (d *declaration) hasPart(name string) bool {
 	return slices.Contains(t.Dropped, name) || slices.Contains(t.Consumers, name) || slices.ContainsFunc(t.Indexes, func(x *tables.Index) bool { return x.Name == name })
 }
 
-func (d *declaration) access(meta Meta) *tables.Tx {
+func (d *declaration) access(meta *Meta) *tables.Tx {
 	switch {
 	case meta.typeName != d.typeName && meta.typeName != "":
 		return tables.Refusing(fmt.Errorf("table %q: %w: it belongs to type %q, and the operation to type %q", d.table.Name, ErrInvalidArgument, d.typeName, meta.typeName))
@@ -234,7 +262,7 @@ var (
 )
 
 // beginTables returns the access of one operation.
-func (d *Definition[S]) beginTables(shared *tables.Tx, query bool) *tables.Tx {
+func (d *definition) beginTables(shared *tables.Tx, query bool) *tables.Tx {
 	if shared == nil && query {
 		shared = noRows
 	} else if shared == nil {
@@ -248,9 +276,13 @@ func (d *Definition[S]) beginTables(shared *tables.Tx, query bool) *tables.Tx {
 //
 // Call it in package variables. It panics for another number, or if d is not from [DefineObject]. It returns d.
 func (d *Definition[S]) MaxTableBytes(n int64) *Definition[S] {
+	d.core.setMaxTableBytes(n)
+	return d
+}
+
+func (d *definition) setMaxTableBytes(n int64) {
 	if n < 1 || n > 64<<30 {
 		panic(fmt.Sprintf("group: type %q: MaxTableBytes is %d: give 1 byte to 64 GiB", d.name, n))
 	}
 	d.tableSchema().MaxBytes = n
-	return d
 }

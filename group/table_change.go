@@ -9,14 +9,14 @@ import (
 
 // Renamed is [Definition.Renamed] for a field of the rows. A row gets the new name when it is next stored. It returns t.
 func (t *TableOf[K, R]) Renamed(from, to string) *TableOf[K, R] {
-	t.renameField(from, to)
+	t.core.renameField(from, to)
 	return t
 }
 
 // Dropped is [Definition.Dropped] for fields of the rows. A row loses them when it is next stored, once the builds of all members declare
 // that. For a field inside a nested struct, list or map, a majority is enough. It returns t.
 func (t *TableOf[K, R]) Dropped(paths ...string) *TableOf[K, R] {
-	t.dropFields(paths)
+	t.core.dropFields(paths)
 	return t
 }
 
@@ -28,8 +28,8 @@ func (t *TableOf[K, R]) Dropped(paths ...string) *TableOf[K, R] {
 //
 // Call it in package variables. It panics like Migrate. It returns t.
 func MigrateRows[K, R, Old any](t *TableOf[K, R], version int, convert func(old Old) (R, error)) *TableOf[K, R] {
-	t.mustBeOpen()
-	t.must(tables.Migrate(t.format, version, convert))
+	t.core.mustBeOpen()
+	t.core.must(tables.Migrate(t.core.form, version, convert))
 	return t
 }
 
@@ -38,7 +38,7 @@ func MigrateRows[K, R, Old any](t *TableOf[K, R], version int, convert func(old 
 //
 // Call it in package variables. It panics if the table has such an index. It returns t.
 func (t *TableOf[K, R]) DroppedIndexes(names ...string) *TableOf[K, R] {
-	t.dropParts(names)
+	t.core.dropParts(names)
 	return t
 }
 
@@ -47,6 +47,11 @@ func (t *TableOf[K, R]) DroppedIndexes(names ...string) *TableOf[K, R] {
 //
 // Call it in package variables. It panics if the type has such a table or stream, or is not from [DefineObject]. It returns d.
 func (d *Definition[S]) DroppedTables(names ...string) *Definition[S] {
+	d.core.dropTables(names)
+	return d
+}
+
+func (d *definition) dropTables(names []string) {
 	for _, name := range names {
 		s := d.tableSchema()
 		if err := checkFree(name, s.Table(name) != nil, 0, 1); err != nil {
@@ -54,38 +59,38 @@ func (d *Definition[S]) DroppedTables(names ...string) *Definition[S] {
 		}
 		s.Dropped = append(s.Dropped, name)
 	}
-	return d
 }
 
 // Renamed is [TableOf.Renamed] for the items of a stream. It panics for [Changes], which follow their table. It returns s.
 func (s *StreamOf[T]) Renamed(from, to string) *StreamOf[T] {
-	s.mustOwnItems()
-	s.renameField(from, to)
+	s.core.mustOwnItems()
+	s.core.renameField(from, to)
 	return s
 }
 
 // Dropped is [TableOf.Dropped] for the items of a stream. It panics for [Changes]. It returns s.
 func (s *StreamOf[T]) Dropped(paths ...string) *StreamOf[T] {
-	s.mustOwnItems()
-	s.dropFields(paths)
+	s.core.mustOwnItems()
+	s.core.dropFields(paths)
 	return s
 }
 
 // MigrateItems is [MigrateRows] for the items of a stream. It panics for [Changes]. It returns s.
 func MigrateItems[T, Old any](s *StreamOf[T], version int, convert func(old Old) (T, error)) *StreamOf[T] {
-	s.mustOwnItems()
-	s.must(tables.Migrate(s.format, version, convert))
+	s.core.mustOwnItems()
+	s.core.must(tables.Migrate(s.core.form, version, convert))
 	return s
 }
 
 // DroppedConsumers is [TableOf.DroppedIndexes] for consumers. Without it, a consumer that the build lacks keeps the stream from being trimmed. It returns s.
 func (s *StreamOf[T]) DroppedConsumers(names ...string) *StreamOf[T] {
-	s.dropParts(names)
+	s.core.dropParts(names)
 	return s
 }
 
-func (s *StreamOf[T]) mustOwnItems() {
-	if s.mustBeOpen(); s.format == nil {
+func (s *stream) mustOwnItems() {
+	s.mustBeOpen()
+	if s.form == nil {
 		s.must(errors.New("it has the changes of a table: declare that on the table"))
 	}
 }

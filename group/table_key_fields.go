@@ -12,9 +12,13 @@ import "github.com/raftfleet/raftfleet/internal/data/tables"
 // Call it in package variables. It panics if the fields do not have the kinds of the key's parts, or if the key function gives other keys for some
 // sample rows. It returns t.
 func (t *TableOf[K, R]) KeyFields(names ...string) *TableOf[K, R] {
+	t.core.declareKeyFields(names)
+	return t
+}
+
+func (t *table) declareKeyFields(names []string) {
 	t.mustBeOpen()
 	check, err := tables.DeclareKeyFields(t.table, names, t.primary)
 	t.must(err)
 	t.checkKeyFields = check
-	return t
 }

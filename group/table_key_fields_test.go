@@ -2,6 +2,7 @@ package group_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -80,11 +81,11 @@ func TestBoundsOfTimesKeepAllRowsThatTheirTextAllows(t *testing.T) {
 	if table == nil || table.KeyFields[0] != "t" {
 		t.Fatal(table, panicked)
 	}
-	keys, _ := tables.NewKeyFormat[time.Time]()
+	keys, _ := tables.NewKeyFormat(reflect.TypeFor[time.Time]())
 	day, narrowed := time.Date(2026, 1, 31, 0, 0, 0, 0, time.UTC), 0
 	for _, text := range []string{"2026-01-31", "2026-01-31 00:00:00", "2026-01-31 00:00:00.25", "2026-01-31 00:00:00.250", "2026-01-31T00:00:00Z", "2026-01-31 0:00:00", "2026"} {
 		for _, at := range []time.Time{day.Add(-1), day, day.Add(time.Second / 4), day.Add(time.Hour), day.AddDate(9000, 0, 0), day.AddDate(-9000, 0, 0)} {
-			cell, key := string(relation.TimeOf(at).Bytes), string(keys.Encode(at))
+			cell, key := string(relation.TimeOf(at).Bytes), string(keys.Encode(&at))
 			from, through := table.KeyRange(relation.Bounds{Low: relation.TextOf(text)}), table.KeyRange(relation.Bounds{High: relation.TextOf(text)})
 			below, above := key < string(from.Low), through.High != nil && key >= string(through.High)
 			if below && cell >= text || above && cell <= text {

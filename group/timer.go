@@ -19,7 +19,11 @@ import (
 // A group can have 100 000 timers, with 64 MiB of arguments. The error for more is [ErrTooManyPending]. A key has at most 200
 // bytes.
 func (o *Operation[S, A, R]) Schedule(meta Meta, key string, at time.Time, arg A) error {
-	b, err := o.timerCommand(meta, key, &arg)
+	return o.core.schedule(&meta, key, at, &arg)
+}
+
+func (o *operation) schedule(meta *Meta, key string, at time.Time, arg any) error {
+	b, err := o.timerCommand(meta, key, arg)
 	if err != nil {
 		return err
 	}
@@ -37,7 +41,11 @@ const shortestPeriod = 100 * time.Millisecond
 //
 // The error is [ErrInvalidArgument] if every is less than 100 ms, and [ErrStateMismatch] until an upgrade from release 3 is complete.
 func (o *Operation[S, A, R]) ScheduleEvery(meta Meta, key string, first time.Time, every time.Duration, arg A) error {
-	b, err := o.timerCommand(meta, key, &arg)
+	return o.core.scheduleEvery(&meta, key, first, every, &arg)
+}
+
+func (o *operation) scheduleEvery(meta *Meta, key string, first time.Time, every time.Duration, arg any) error {
+	b, err := o.timerCommand(meta, key, arg)
 	if err != nil {
 		return err
 	}
@@ -52,7 +60,7 @@ func (o *Operation[S, A, R]) ScheduleEvery(meta Meta, key string, first time.Tim
 }
 
 // timerCommand checks a new timer, and returns its command.
-func (o *Operation[S, A, R]) timerCommand(meta Meta, key string, arg *A) ([]byte, error) {
+func (o *operation) timerCommand(meta *Meta, key string, arg any) ([]byte, error) {
 	if o.info.Query {
 		return nil, fmt.Errorf("schedule %s: %w: it is a query", o.info.Name, ErrInvalidArgument)
 	}
@@ -77,7 +85,9 @@ type Timer struct {
 // fires now is in it only if it recurs, with its next time. The cost grows with the number of all timers of the group.
 //
 // Call it inside a command of the same type, with that command's Meta. Otherwise the error is [ErrInvalidArgument].
-func (o *Operation[S, A, R]) Timers(meta Meta) ([]Timer, error) {
+func (o *Operation[S, A, R]) Timers(meta Meta) ([]Timer, error) { return o.core.timers(&meta) }
+
+func (o *operation) timers(meta *Meta) ([]Timer, error) {
 	if err := checkPending(meta, o.definition.name, ""); err != nil {
 		return nil, fmt.Errorf("timers of %s: %w", o.info.Name, err)
 	}
@@ -91,7 +101,9 @@ func (o *Operation[S, A, R]) Timers(meta Meta) ([]Timer, error) {
 }
 
 // Cancel removes the pending timer of this command with the key, if there is one. Call it like Schedule.
-func (o *Operation[S, A, R]) Cancel(meta Meta, key string) {
+func (o *Operation[S, A, R]) Cancel(meta Meta, key string) { o.core.cancel(&meta, key) }
+
+func (o *operation) cancel(meta *Meta, key string) {
 	meta.mustBeInCommand("cancel a timer")
 	meta.command().Outbox.CancelTimer(o.info.Name, key)
 }
@@ -111,7 +123,7 @@ func End(meta Meta) {
 }
 
 // checkPending checks what a command gives to a timer or effect of a type.
-func checkPending(meta Meta, typeName, key string) error {
+func checkPending(meta *Meta, typeName, key string) error {
 	if !meta.inCommand() {
 		return fmt.Errorf("%w: it needs the Meta of a command that runs now", ErrInvalidArgument)
 	}
@@ -125,7 +137,7 @@ func checkPending(meta Meta, typeName, key string) error {
 }
 
 // cannotEncode returns err, the error of an argument. It tells package grouptest, since the command may ignore the error.
-func (m Meta) cannotEncode(err error) error {
+func (m *Meta) cannotEncode(err error) error {
 	if test, ok := m.command().Outbox.(interface{ CannotEncode(error) }); ok && m.inCommand() {
 		test.CannotEncode(err)
 	}
@@ -133,12 +145,12 @@ func (m Meta) cannotEncode(err error) error {
 }
 
 // inCommand reports whether the Meta is that of a command, and is not known to have outlived it.
-func (m Meta) inCommand() bool {
+func (m *Meta) inCommand() bool {
 	lent, ok := m.command().Outbox.(outbox.Lent)
 	return m.command().Outbox != nil && !(ok && lent.Returned())
 }
 
-func (m Meta) mustBeInCommand(what string) {
+func (m *Meta) mustBeInCommand(what string) {
 	if !m.inCommand() {
 		panic("group: " + what + ": it needs the Meta of a command that runs now")
 	}

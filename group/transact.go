@@ -13,49 +13,67 @@ import (
 
 // A Step is one command or query of a transaction. [Operation.On] and [StepJSON] make them. A step must not be in two transactions at the same time.
 type Step interface {
-	encoded() (typedef.Step, error)
-	// settle takes the step's result, or returns the error for the operation's failure.
-	settle(result []byte, failure error) error
+	// parts returns the core of the step, and a pointer to its result.
+	parts() (*step, any)
 }
 
 // A StepOf is a [Step] with a result of type R.
 type StepOf[R any] struct {
-	step   typedef.Step
-	err    error
-	decode func(result []byte, failure error) (R, error)
+	core   step
 	result R
+}
+
+// step is the core of a StepOf.
+type step struct {
+	operation *operation
+	encoded   typedef.Step
+	err       error
+	toJSON    func(result []byte) ([]byte, error) // nil unless it is from StepJSON
 }
 
 // Result returns the step's result once its transaction has succeeded.
 func (s *StepOf[R]) Result() R { return s.result }
 
-func (s *StepOf[R]) encoded() (typedef.Step, error) { return s.step, s.err }
+func (s *StepOf[R]) parts() (*step, any) { return &s.core, &s.result }
 
-func (s *StepOf[R]) settle(result []byte, failure error) (err error) {
-	s.result, err = s.decode(result, failure)
+// settle gives a step its result, or returns the error for the operation's failure.
+func settle(of Step, answer []byte, failure error) (err error) {
+	s, result := of.parts()
+	setZero(result)
+	if s.toJSON == nil || failure != nil {
+		return s.operation.decode(s.encoded.Group, answer, failure, result)
+	}
+	*result.(*[]byte), err = s.toJSON(answer)
 	return err
 }
 
 // On returns the step that calls this command or query on a group, for [Transact].
 func (o *Operation[S, A, R]) On(group string, arg A) *StepOf[R] {
-	body, err := o.encode(group, &arg)
-	return &StepOf[R]{
-		step: typedef.Step{Group: group, Type: o.definition.name, Query: o.info.Query, Body: body}, err: err,
-		decode: func(result []byte, failure error) (R, error) { return o.decode(group, result, failure) },
-	}
+	s := new(StepOf[R])
+	s.core.prepare(o.core, group, &arg)
+	return s
+}
+
+func (s *step) prepare(o *operation, group string, arg any) {
+	s.operation, s.encoded = o, typedef.Step{Group: group, Type: o.definition.name, Query: o.info.Query}
+	s.encoded.Body, s.err = o.encode(group, arg)
 }
 
 // On is [Operation.On] without an argument.
-func (o *Operation0[S, R]) On(group string) *StepOf[R] { return o.with.On(group, None{}) }
+func (o *Operation0[S, R]) On(group string) *StepOf[R] {
+	s := new(StepOf[R])
+	s.core.prepare(o.core, group, &None{})
+	return s
+}
 
 // StepJSON returns the step that calls the command or query named op. Its argument and its result are JSON, as in [CallJSON]. The errors are those
 // of CallJSON for the type, the operation and the argument.
 func StepJSON(ctx context.Context, t Type, group, op string, argument []byte) (*StepOf[[]byte], error) {
-	typ, ok := t.(jsonType)
-	if !ok {
+	typ := definitionOf(t)
+	if typ == nil {
 		return nil, fmt.Errorf("type %q: %w", t.TypeName(), ErrNoJSON)
 	}
-	o := typ.operationNamed(op)
+	o := typ.operations[op]
 	if o == nil {
 		return nil, fmt.Errorf("%w: type %q has no operation %q; %s", ErrUnknownOperation, t.TypeName(), op, choice(typ.describe()))
 	}
@@ -63,15 +81,11 @@ func StepJSON(ctx context.Context, t Type, group, op string, argument []byte) (*
 	if err != nil {
 		return nil, err
 	}
-	return &StepOf[[]byte]{
-		step: typedef.Step{Group: group, Type: t.TypeName(), Query: o.describe().Query, Body: append(appendOperation(nil, op), payload...)},
-		decode: func(result []byte, failure error) ([]byte, error) {
-			if failure != nil {
-				return nil, o.explain(failure)
-			}
-			return o.resultToJSON(ctx, result)
-		},
-	}, nil
+	body := append(appendOperation(nil, op), payload...)
+	return &StepOf[[]byte]{core: step{
+		operation: o, encoded: typedef.Step{Group: group, Type: t.TypeName(), Query: o.info.Query, Body: body},
+		toJSON: func(result []byte) ([]byte, error) { return o.resultToJSON(ctx, result) },
+	}}, nil
 }
 
 // A StepError says which operation has made a transaction fail. Nothing was applied.
@@ -124,7 +138,8 @@ func TransactWithKey(ctx context.Context, c Caller, key string, steps ...Step) e
 func transact(ctx context.Context, c Caller, key CallOption, steps []Step) (err error) {
 	all := make(typedef.Steps, len(steps))
 	for i, s := range steps {
-		if all[i], err = s.encoded(); err != nil {
+		core, _ := s.parts()
+		if all[i], err = core.encoded, core.err; err != nil {
 			return err
 		}
 	}
@@ -135,7 +150,7 @@ func transact(ctx context.Context, c Caller, key CallOption, steps []Step) (err 
 	// If an operation has refused, its type has the registered errors. The type also knows what a missing group means.
 	if call, ok := err.(*CallError); ok && (errorid.In(err) != "" || errors.Is(err, ErrNoGroup)) {
 		if i := slices.IndexFunc(all, func(s typedef.Step) bool { return s.Group == call.Group }); i >= 0 {
-			err = steps[i].settle(nil, err)
+			err = settle(steps[i], nil, err)
 			if _, answered := err.(*MachineError); answered {
 				return &StepError{Step: i, Group: call.Group, Err: err}
 			}
@@ -147,10 +162,10 @@ func transact(ctx context.Context, c Caller, key CallOption, steps []Step) (err 
 	switch o, err := typedef.OutcomeFormat.Decode(answer); {
 	case err == nil && o.Failed && o.Step >= 0 && o.Step < len(steps):
 		failure := errorid.Attach(&MachineError{Text: string(o.Failure)}, o.Identity())
-		return &StepError{Step: o.Step, Group: all[o.Step].Group, Err: steps[o.Step].settle(nil, failure)}
+		return &StepError{Step: o.Step, Group: all[o.Step].Group, Err: settle(steps[o.Step], nil, failure)}
 	case err == nil && !o.Failed && len(o.Results) == len(steps):
 		for i, s := range steps {
-			if failed := s.settle(o.Results[i], nil); failed != nil && err == nil {
+			if failed := settle(s, o.Results[i], nil); failed != nil && err == nil {
 				err = lostResult{fmt.Errorf("the transaction was applied, but the result of step %d cannot be delivered: %w", i, failed)}
 			}
 		}

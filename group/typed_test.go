@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	. "github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
@@ -63,6 +64,7 @@ func (c *machineCaller) answer(result []byte, err error) ([]byte, error) {
 }
 
 func TestCallAll(t *testing.T) {
+	const togetherCommands = 1000
 	ctx, ops := context.Background(), newTally()
 	args := make([]tallyAdd, 2*togetherCommands+10)
 	for i := range args {
@@ -293,15 +295,16 @@ func TestTypedRestoreRefusesOtherFormats(t *testing.T) {
 	good := snapshotOf(t, m)
 	for name, c := range map[string]struct {
 		b    []byte
-		want error
+		want error // nil for an unknown format
 	}{
 		"nothing":           {nil, io.EOF},
-		"an unknown format": {append([]byte{9}, good[1:]...), errFormat},
-		"of a Snapshotter":  {append([]byte{2}, good[1:]...), errFormat},
+		"an unknown format": {append([]byte{9}, good[1:]...), nil},
+		"of a Snapshotter":  {append([]byte{2}, good[1:]...), nil},
 		"cut short":         {good[:len(good)-1], codec.ErrMalformed},
 		"too long":          {append(bytes.Clone(good), 0), codec.ErrMalformed},
 	} {
-		if err := m.Restore(bytes.NewReader(c.b)); !errors.Is(err, c.want) {
+		err := m.Restore(bytes.NewReader(c.b))
+		if c.want == nil && !isUnknownFormat(err) || c.want != nil && !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -416,7 +419,7 @@ func TestTypedStateMayWriteItsOwnSnapshots(t *testing.T) {
 	if state, err := d.DecodeState(b); err != nil || state.text != "hello" {
 		t.Fatal(state, err)
 	}
-	if err := c.machine.Restore(strings.NewReader("\x01\x80")); !errors.Is(err, errFormat) {
+	if err := c.machine.Restore(strings.NewReader("\x01\x80")); !isUnknownFormat(err) {
 		t.Fatalf("a snapshot of fields: %v", err)
 	}
 }
@@ -490,13 +493,7 @@ func TestRawType(t *testing.T) {
 func FuzzApply(f *testing.F) {
 	ops := newTally()
 	seeds := fuzzseeds.Seeds{}
-	add := func(a tallyAdd) []byte {
-		b, err := ops.add.argument.Append(appendOperation(nil, "add"), &a)
-		if err != nil {
-			f.Fatal(err)
-		}
-		return b
-	}
+	add := func(a tallyAdd) []byte { return commandOf(f, ops.add, a) }
 	seeds.Bytes("add", add(tallyAdd{"x", 5}))
 	seeds.Add("add-fails", add(tallyAdd{"x", -1}))
 	seeds.Add("add-unknown-field", append(appendOperation(nil, "add"), 0x81, 0xa1, 'y', 5))
@@ -538,11 +535,7 @@ func BenchmarkTypedApplyAdd(b *testing.B) {
 	d := Define("counter", func() *counter { return new(counter) })
 	add := Command(d, "add", func(c *counter, n int64) (int64, error) { c.Value += n; return c.Value, nil })
 	m := d.NewMachine()
-	n := int64(1)
-	command, err := add.argument.Append(appendOperation(nil, "add"), &n)
-	if err != nil {
-		b.Fatal(err)
-	}
+	command := commandOf(b, add, 1)
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := m.Apply(Meta{}, command); err != nil {
@@ -554,34 +547,28 @@ func BenchmarkTypedApplyAdd(b *testing.B) {
 func BenchmarkTypedApplyStruct(b *testing.B) {
 	ops := newTally()
 	m := ops.definition.NewMachine()
-	command, err := ops.add.argument.Append(appendOperation(nil, "add"), &tallyAdd{"a name", 0})
-	if err != nil {
-		b.Fatal(err)
-	}
+	command := commandOf(b, ops.add, tallyAdd{"a name", 0})
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := m.Apply(Meta{}, command); err != nil {
 			b.Fatal(err)
 		}
-		m.(*stateMachine[tally]).state.Log = nil
+		stateIn[tally](m).Log = nil
 	}
 }
 
 func BenchmarkTypedEncodeArgument(b *testing.B) {
 	ops := newTally()
-	arg := tallyAdd{"a name", 5}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := ops.add.argument.Append(appendOperation(make([]byte, 0, 64), "add"), &arg); err != nil {
-			b.Fatal(err)
-		}
+		ops.add.On("g", tallyAdd{"a name", 5})
 	}
 }
 
 func BenchmarkTypedSnapshotSorted(b *testing.B) {
 	ops := newTally()
 	m := ops.definition.NewMachine()
-	state := m.(*stateMachine[tally]).state
+	state := stateIn[tally](m)
 	for i := range 10_000 {
 		state.Counts[fmt.Sprintf("name-%08d", i*7919%10_000)] = int64(i)
 	}

@@ -28,32 +28,36 @@ import (
 //
 // The passing of time alone may run the query again, but do not rely on that, see [Meta.Now].
 func (o *Operation[S, A, R]) Watch(ctx context.Context, c Caller, group string, arg A) iter.Seq2[R, error] {
+	return typedWatch[R](ctx, c, o.core, group, &arg)
+}
+
+//go:noinline
+func typedWatch[R any](ctx context.Context, c Caller, o *operation, group string, arg any) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
-		var none R
-		b, err := o.argument.Append(appendOperation(make([]byte, 0, 64), o.info.Name), &arg)
-		switch {
-		case !o.info.Query:
-			err = fmt.Errorf("watch %s of group %q: %w: it is a command, and only queries can be watched", o.info.Name, group, ErrInvalidArgument)
-		case err != nil:
-			err = fmt.Errorf("%s of group %q: %w: %w", o.info.Name, group, ErrInvalidArgument, err)
-		}
+		answers, err := o.watch(ctx, c, group, arg)
 		if err != nil {
+			var none R
 			yield(none, err)
 			return
 		}
-		for answer, err := range c.Watch(ctx, group, b, o.definition.typed...) {
+		answers(func(answer []byte, failure error) bool {
 			var result R
-			if err != nil {
-				err = o.explain(err)
-			} else if err = o.result.Decode(answer, &result); err != nil {
-				yield(none, o.unreadable(group, err))
-				return
-			}
-			if !yield(result, err) {
-				return
-			}
-		}
+			err := o.decode(group, answer, failure, &result)
+			return yield(result, err) && (err == nil || failure != nil) // an unreadable result ends the watch
+		})
 	}
+}
+
+func (o *operation) watch(ctx context.Context, c Caller, group string, arg any) (iter.Seq2[[]byte, error], error) {
+	if !o.info.Query {
+		return nil, fmt.Errorf("watch %s of group %q: %w: it is a command, and only queries can be watched",
+			o.info.Name, group, ErrInvalidArgument)
+	}
+	b, err := o.encode(group, arg)
+	if err != nil {
+		return nil, err
+	}
+	return c.Watch(ctx, group, b, o.definition.typed...), nil
 }
 
 // WatchJSON is [Operation.Watch] for the query named op, with its argument and results in JSON. Its errors for a query that

@@ -1,9 +1,11 @@
-package group
+package group_test
 
 import (
 	"context"
 	"errors"
 	"testing"
+
+	. "github.com/raftfleet/raftfleet/group"
 )
 
 func TestWatch(t *testing.T) {

@@ -62,7 +62,7 @@ func (a *app) queryAll(ctx context.Context, typeName string, f group.Filter, arg
 		return err
 	}
 	c.KeepConnections(fanout.Window + 1)
-	source := fanout.Source[[]byte]{
+	source := fanout.Source{
 		List: func(ctx context.Context, after string, limit int) (names []string, err error) {
 			page := f
 			page.After = after

@@ -329,7 +329,7 @@ func callSite() string {
 // refuseNested returns an error if a command or query makes a call. The group would wait for itself, in a fleet too.
 func refuseNested(op, name string) error {
 	for f := range callers() {
-		if strings.HasSuffix(f.Function, "/group.(*stateMachine[...]).run") {
+		if strings.HasSuffix(f.Function, "/group.(*stateMachine).run") {
 			return &group.CallError{Op: op, Group: name, Outcome: group.NotProposed, Err: errNested}
 		}
 	}

@@ -21,24 +21,24 @@ const (
 )
 
 // A Source has the names and the answers. Ask is called concurrently.
-type Source[R any] struct {
+type Source struct {
 	// List returns up to limit names that follow after, sorted. It returns none at the end.
 	List func(ctx context.Context, after string, limit int) ([]string, error)
 	// Ask returns the answer of a group. If the group is gone, found is false, and the scan leaves it out.
-	Ask func(ctx context.Context, name string) (answer R, found bool, err error)
+	Ask func(ctx context.Context, name string) (answer []byte, found bool, err error)
 	// Overloaded reports whether Ask should be repeated after a pause. Without that, a scan would race through the names while the
 	// fleet refuses calls.
 	Overloaded func(error) bool
 }
 
 // An Answer is what a group has answered.
-type Answer[R any] struct {
+type Answer struct {
 	Group string
-	Value R
+	Value []byte
 }
 
-type asked[R any] struct {
-	Answer[R]
+type asked struct {
+	Answer
 	found bool
 	err   error
 	done  chan struct{} // closed when the other fields are valid
@@ -46,20 +46,20 @@ type asked[R any] struct {
 
 // All yields the answers of the groups whose names follow after. The scan goes on after the error of a group. If the list fails or
 // ctx ends, the last error has no group. No call of Ask outlives the loop.
-func (s Source[R]) All(ctx context.Context, after string) iter.Seq2[Answer[R], error] {
-	return func(yield func(Answer[R], error) bool) {
+func (s Source) All(ctx context.Context, after string) iter.Seq2[Answer, error] {
+	return func(yield func(Answer, error) bool) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		var window []*asked[R]
+		var window []*asked
 		// deliver yields the oldest answers until only keep are left.
 		deliver := func(keep int) bool {
 			for ; len(window) > keep; window = window[1:] {
 				a := window[0]
 				<-a.done
 				if err := ctx.Err(); err != nil {
-					yield(Answer[R]{}, err)
+					yield(Answer{}, err)
 					return false
 				}
 				if a.found && !yield(a.Answer, a.err) {
@@ -71,11 +71,11 @@ func (s Source[R]) All(ctx context.Context, after string) iter.Seq2[Answer[R], e
 		for name, err := range s.names(ctx, after) {
 			if err != nil {
 				if deliver(0) {
-					yield(Answer[R]{}, err)
+					yield(Answer{}, err)
 				}
 				return
 			}
-			a := &asked[R]{Answer: Answer[R]{Group: name}, done: make(chan struct{})}
+			a := &asked{Answer: Answer{Group: name}, done: make(chan struct{})}
 			running.Go(func() { s.ask(ctx, a) })
 			if window = append(window, a); !deliver(Window - 1) {
 				return
@@ -85,7 +85,7 @@ func (s Source[R]) All(ctx context.Context, after string) iter.Seq2[Answer[R], e
 	}
 }
 
-func (s Source[R]) names(ctx context.Context, after string) iter.Seq2[string, error] {
+func (s Source) names(ctx context.Context, after string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for {
 			page, err := s.List(ctx, after, Page)
@@ -108,7 +108,7 @@ func (s Source[R]) names(ctx context.Context, after string) iter.Seq2[string, er
 	}
 }
 
-func (s Source[R]) ask(ctx context.Context, a *asked[R]) {
+func (s Source) ask(ctx context.Context, a *asked) {
 	defer close(a.done)
 	for tries := 0; ; tries++ {
 		if a.Value, a.found, a.err = s.Ask(ctx, a.Group); tries == pauses || !s.Overloaded(a.err) {

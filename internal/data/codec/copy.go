@@ -8,8 +8,9 @@ import (
 
 // Copy returns what decoding the whole encoding of a state would give, in a small part of the time. The state must have been encoded without an
 // error, so it has no cycle. ok is false for a type with parts that encode themselves, other than times.
-func Copy[T any](state *T) (copied *T, ok bool) {
-	t := reflect.TypeFor[T]()
+// Both state and copied are pointers.
+func Copy(state any) (copied any, ok bool) {
+	t := reflect.TypeOf(state).Elem()
 	known, found := copiers.Load(t)
 	if !found {
 		known, _ = copiers.LoadOrStore(t, newCopier(t))
@@ -18,9 +19,9 @@ func Copy[T any](state *T) (copied *T, ok bool) {
 	if c == nil {
 		return nil, false
 	}
-	copied = new(T)
-	c.copy(reflect.ValueOf(copied).Elem(), reflect.ValueOf(state).Elem())
-	return copied, true
+	to := reflect.New(t)
+	c.copy(to.Elem(), reflect.ValueOf(state).Elem())
+	return to.Interface(), true
 }
 
 // copiers has a *copier for each reflect.Type, nil if there can be none.

@@ -57,7 +57,8 @@ func TestACopyIsWhatDecodingGives(t *testing.T) {
 		if err == nil {
 			err = c.Decode(b, decoded)
 		}
-		copied, ok := Copy(&v)
+		pointer, ok := Copy(&v)
+		copied, _ := pointer.(*forest)
 		if v.spoil(); err != nil || !ok || !reflect.DeepEqual(copied, decoded) {
 			t.Fatalf("the copy is %+v, and decoding gives %+v: %v", copied, decoded, err)
 		}

@@ -24,9 +24,10 @@ var sampleTexts = [...]string{
 	"A sentence that is long enough for a function to cut it, if it keeps only the first few dozen bytes of a text, as many of them do.",
 }
 
-// Fingerprint returns a hash of the keys of made-up rows. former is codec.Codec.Former of R, so that a renamed field keeps its values.
-func Fingerprint[R any](former map[string]string, keysOf func(R) tables.KeySet) []byte {
-	return hashKeys(func(n int) tables.KeySet { return keysOf(*newSample(reflect.TypeFor[R](), former, n).(*R)) })
+// Fingerprint returns a hash of the keys of made-up rows, which keysOf gets as pointers. former is codec.Codec.Former
+// of their type, so that a renamed field keeps its values.
+func Fingerprint(t reflect.Type, former map[string]string, keysOf func(row any) tables.KeySet) []byte {
+	return hashKeys(func(n int) tables.KeySet { return keysOf(newSample(t, former, n)) })
 }
 
 func hashKeys(keysOf func(sample int) tables.KeySet) []byte {

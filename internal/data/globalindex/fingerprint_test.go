@@ -2,6 +2,7 @@ package globalindex_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -10,7 +11,8 @@ import (
 )
 
 func fingerprint[R any](former map[string]string, key func(R) string) string {
-	return fmt.Sprintf("%.8x", globalindex.Fingerprint(former, func(row R) tables.KeySet { return tables.KeySet{[]byte(key(row))} }))
+	keysOf := func(row any) tables.KeySet { return tables.KeySet{[]byte(key(*row.(*R)))} }
+	return fmt.Sprintf("%.8x", globalindex.Fingerprint(reflect.TypeFor[R](), former, keysOf))
 }
 
 func TestAFingerprintChangesOnlyWithTheKeys(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/data/codec"
@@ -14,21 +15,22 @@ import (
 
 // A build keeps all its migrations and renames, so it can work out which forms its predecessors had.
 
-// A Source describes the stored rows or states of type R that an index covers.
-type Source[R any] struct {
+// A Source describes the stored rows or states that an index covers. Its functions pass them as pointers.
+type Source struct {
+	Type    reflect.Type
 	Version int
 	Codecs  map[int]*codec.Codec // by version; nil for a state that encodes itself
 	// Head returns the bytes that precede the fields of a version.
 	Head func(version int) []byte
 	// Decode reads a row as an object does, with this build's migrations.
-	Decode func(stored []byte) (R, error)
-	// DecodeWith reads the fields of a row of any version with a codec for R, and runs no migration.
-	DecodeWith func(c *codec.Codec, stored []byte) (row R, version int, drift *codec.Drift, err error)
+	Decode func(stored []byte) (any, error)
+	// DecodeWith reads the fields of a row of any version with a codec for Type, and runs no migration.
+	DecodeWith func(c *codec.Codec, stored []byte) (row any, version int, drift *codec.Drift, err error)
 }
 
 // SetForms fills in the form of an index and its relation to earlier builds. version is that of the index, and since is
 // the argument of SameKeysSince or 0.
-func (s *Source[R]) SetForms(d *Declared, version, since int, keysOf func(R) tables.KeySet) {
+func (s *Source) SetForms(d *Declared, version, since int, keysOf func(any) tables.KeySet) {
 	add := func(forms *[]string, rows int, fingerprints ...[]byte) {
 		for _, fingerprint := range fingerprints {
 			sum := sha256.Sum256(fmt.Appendf(slices.Clip(fingerprint), "%d %d %s", version, rows, d.KeyShape))
@@ -49,7 +51,7 @@ func (s *Source[R]) SetForms(d *Declared, version, since int, keysOf func(R) tab
 		}
 		return keysOf(row), true
 	}
-	own := fingerprintsByName(d.Rows.Former, keysOf)
+	own := fingerprintsByName(s.Type, d.Rows.Former, keysOf)
 	add(&d.Same, since, own...)
 	var current []byte
 	if s.Version > 1 {
@@ -76,36 +78,39 @@ func (s *Source[R]) SetForms(d *Declared, version, since int, keysOf func(R) tab
 	d.Form, d.Same = d.Same[0], d.Same[1:]
 }
 
-func (s *Source[R]) former(version int) map[string]string {
+func (s *Source) former(version int) map[string]string {
 	if c := s.Codecs[version]; c != nil {
 		return c.Former()
 	}
 	return nil
 }
 
-func (s *Source[R]) isReadBy(version int) bool {
+func (s *Source) isReadBy(version int) bool {
 	old, own := s.Codecs[version], s.Codecs[s.Version]
 	return old != nil && own != nil && old.ReadsNewer(own)
 }
 
-func (s *Source[R]) decodeByName(stored []byte) (R, error) {
+func (s *Source) decodeByName(stored []byte) (any, error) {
 	row, _, _, err := s.DecodeWith(s.Codecs[s.Version], stored)
 	return row, err
 }
 
 // fingerprintOf is Fingerprint for the made-up rows of a version, as decode reads them. A migration may well reject
 // such a row. That says nothing about the keys, so the same row of the current version takes its place.
-func (s *Source[R]) fingerprintOf(version int, decode func([]byte) (R, error), keysOf func(R) tables.KeySet) []byte {
+func (s *Source) fingerprintOf(version int, decode func([]byte) (any, error), keysOf func(any) tables.KeySet) []byte {
 	return hashKeys(func(n int) tables.KeySet {
 		row, ok := s.sample(version, n, decode)
 		if !ok {
 			row, _ = s.sample(s.Version, n, s.Decode)
 		}
+		if row == nil {
+			row = reflect.New(s.Type).Interface()
+		}
 		return keysOf(row)
 	})
 }
 
-func (s *Source[R]) sample(version, n int, decode func([]byte) (R, error)) (row R, ok bool) {
+func (s *Source) sample(version, n int, decode func([]byte) (any, error)) (row any, ok bool) {
 	c := s.Codecs[version]
 	if c == nil {
 		return row, false
@@ -123,8 +128,8 @@ const maxFingerprints = 32
 
 // fingerprintsByName returns the Fingerprint of this build, followed by those of builds that knew fewer renames. They
 // differ if a field of the key was renamed more than once, since nothing says which of its names was the first.
-func fingerprintsByName[R any](former map[string]string, keysOf func(R) tables.KeySet) [][]byte {
-	choices, all := []map[string]string{former}, [][]byte{Fingerprint(former, keysOf)}
+func fingerprintsByName(t reflect.Type, former map[string]string, keysOf func(any) tables.KeySet) [][]byte {
+	choices, all := []map[string]string{former}, [][]byte{Fingerprint(t, former, keysOf)}
 	for _, first := range slices.Sorted(maps.Keys(former)) {
 		for _, choice := range choices {
 			next := maps.Clone(choice)
@@ -134,7 +139,7 @@ func fingerprintsByName[R any](former map[string]string, keysOf func(R) tables.K
 				len(all) == maxFingerprints {
 				continue
 			}
-			fingerprint := Fingerprint(next, keysOf)
+			fingerprint := Fingerprint(t, next, keysOf)
 			if !slices.ContainsFunc(all, func(known []byte) bool { return bytes.Equal(known, fingerprint) }) {
 				choices, all = append(choices, next), append(all, fingerprint)
 			}

@@ -66,8 +66,8 @@ func (r *Records) Written(typeName, name string) Written {
 
 // A NewerReader decodes the rows of one read that Source.Decode has rejected. It matches fields by name, like the
 // caller of a query.
-type NewerReader[R any] struct {
-	*Source[R]
+type NewerReader struct {
+	*Source
 	// Ask returns what the fleet knows about the rows. With fresh, the node first catches up with the catalog.
 	Ask func(fresh bool) (RowForm, error)
 
@@ -89,7 +89,7 @@ const (
 )
 
 // Read decodes a row. It asks the fleet only if the row leaves a doubt, and the error is that of Ask.
-func (n *NewerReader[R]) Read(stored []byte, hasKey func(R) bool) (R, Reading, error) {
+func (n *NewerReader) Read(stored []byte, hasKey func(row any) bool) (any, Reading, error) {
 	for {
 		row, reading, certain := n.try(stored, hasKey)
 		if certain || n.asked == 2 {
@@ -104,7 +104,7 @@ func (n *NewerReader[R]) Read(stored []byte, hasKey func(R) bool) (R, Reading, e
 }
 
 // try reads a row with what is known so far. certain is false if newer knowledge could change the outcome.
-func (n *NewerReader[R]) try(stored []byte, hasKey func(R) bool) (row R, reading Reading, certain bool) {
+func (n *NewerReader) try(stored []byte, hasKey func(row any) bool) (row any, reading Reading, certain bool) {
 	c := n.following
 	if c == nil {
 		c = n.Codecs[n.Version]

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"errors"
+	"reflect"
 	"testing"
 	"time"
 
@@ -15,11 +16,11 @@ func TestPagesGoOnAfterTheTextOfAnyKey(t *testing.T) {
 		Yes  bool
 		At   time.Time
 	}
-	format, _ := NewKeyFormat[key]()
+	format, _ := NewKeyFormat(reflect.TypeFor[key]())
 	keys := []key{{}, {Name: "\x00\x01"}, {Name: `a, "b"`, N: -1}, {Name: "eve", Yes: true}, {"eve", 7, false, time.Unix(1<<40, 1)}, {Name: "hex:\xff"}}
 	store := new(rows.Memory)
 	for i, k := range keys {
-		store.Set("t", format.Encode(k), []byte{byte(i)})
+		store.Set("t", format.Encode(&k), []byte{byte(i)})
 	}
 	for _, shape := range []string{format.Shape, "", "of a later release"} {
 		info, after := Info{Name: "t", KeyShape: shape}, ""

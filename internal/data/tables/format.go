@@ -15,7 +15,7 @@ import (
 // maxVersion fits the byte that a row has for it.
 const maxVersion = 201
 
-// A Form says which rows a build reads and writes.
+// A Form says which rows a build reads and writes. Its methods take and return rows as pointers.
 //
 //	row = version(1) fields(rest), see package codec
 type Form struct {
@@ -26,34 +26,33 @@ type Form struct {
 	// Current returns the fields of a stored row as this build would write them. It runs code of the program.
 	Current func(row []byte) ([]byte, error)
 
-	table   string
-	history codec.History
-	needs   []string // marks of the builds that read what this one writes, if it converts rows
+	table      string
+	rowType    reflect.Type
+	history    codec.History
+	migrations map[int]func(stored []byte) (row any, extra Extra, err error)
+	needs      []string // marks of the builds that read what this one writes, if it converts rows
 }
 
-// A Format is the Form of rows of type R.
-type Format[R any] struct {
-	Form
-	migrations map[int]func(row []byte) (R, Extra, error)
-}
-
-// NewFormat returns an error if R cannot be encoded.
-func NewFormat[R any](table string) (*Format[R], error) {
-	t := reflect.TypeFor[R]()
+// NewForm returns an error if the type cannot be encoded.
+func NewForm(table string, t reflect.Type) (*Form, error) {
 	c, err := codec.New(t, true)
-	form := Form{Version: 1, Codecs: map[int]*codec.Codec{1: c}, Types: map[int]reflect.Type{1: t}, table: table}
-	form.history.Add(c)
+	f := &Form{Version: 1, Codecs: map[int]*codec.Codec{1: c}, Types: map[int]reflect.Type{1: t}, table: table}
+	f.rowType = t
+	f.history.Add(c)
 	c.ShareText()
-	f := &Format[R]{form, map[int]func([]byte) (R, Extra, error){}}
+	f.migrations = map[int]func([]byte) (any, Extra, error){}
 	f.Current = func(b []byte) ([]byte, error) {
 		row, _, err := f.Decode(b)
 		if err != nil {
 			return nil, err
 		}
-		return f.Codecs[f.Version].AppendWhole(nil, &row, nil)
+		return f.Codecs[f.Version].AppendWhole(nil, row, nil)
 	}
 	return f, err
 }
+
+// Type returns the type of this build's rows.
+func (f *Form) Type() reflect.Type { return f.rowType }
 
 // Rename is codec.History.Rename.
 func (f *Form) Rename(from, to string) error {
@@ -64,13 +63,35 @@ func (f *Form) Rename(from, to string) error {
 // Drop is codec.History.Drop.
 func (f *Form) Drop(path string) error { return f.history.Drop(path) }
 
-// Migrate lets a format read the rows of a version. Its own is the one after the highest.
-func Migrate[R, Old any](f *Format[R], version int, convert func(Old) (R, error)) error {
-	c, err := codec.New(reflect.TypeFor[Old](), true)
+// Migrate lets a form with rows of type R read those of a version. Its own version is the one after the highest.
+func Migrate[R, Old any](f *Form, version int, convert func(Old) (R, error)) error {
+	return f.addMigration(version, reflect.TypeFor[Old](), convert == nil, func(b []byte) (any, Extra, error) {
+		var both struct { // in one allocation
+			old Old
+			row R
+		}
+		extra, err := f.decode(b, &both.old)
+		if err != nil {
+			return nil, extra, err
+		}
+		both.row, err = convert(both.old)
+		return &both.row, extra, f.notMigrated(version, err)
+	})
+}
+
+func (f *Form) notMigrated(version int, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("table %q: a row of version %d cannot be migrated (%v): %w", f.table, version, err, ErrMismatch)
+}
+
+func (f *Form) addMigration(version int, old reflect.Type, missing bool, read func([]byte) (any, Extra, error)) error {
+	c, err := codec.New(old, true)
 	switch {
 	case err != nil:
 		return err
-	case convert == nil:
+	case missing:
 		return errors.New("the function is nil")
 	case version < 1 || version >= maxVersion:
 		return fmt.Errorf("the version must be 1 to %d", maxVersion-1)
@@ -81,20 +102,11 @@ func Migrate[R, Old any](f *Format[R], version int, convert func(Old) (R, error)
 	delete(f.Codecs, f.Version)
 	delete(f.Types, f.Version)
 	f.Version = max(f.Version, version+1)
-	f.Codecs[f.Version], f.Types[f.Version] = own, reflect.TypeFor[R]()
-	f.Codecs[version], f.Types[version] = c, reflect.TypeFor[Old]()
+	f.Codecs[f.Version], f.Types[f.Version] = own, f.rowType
+	f.Codecs[version], f.Types[version] = c, old
 	f.history.Add(c)
 	f.findNeeds()
-	f.migrations[version] = func(b []byte) (row R, extra Extra, err error) {
-		old, extra, err := decode[Old](&f.Form, b)
-		if err != nil {
-			return row, extra, err
-		}
-		if row, err = convert(old); err != nil {
-			err = fmt.Errorf("table %q: a row of version %d cannot be migrated (%v): %w", f.table, version, err, ErrMismatch)
-		}
-		return row, extra, err
-	}
+	f.migrations[version] = read
 	return nil
 }
 
@@ -125,13 +137,13 @@ func (f *Form) reads() (marks []string) {
 }
 
 // Encode returns the bytes of a row, with the fields that are carried along. These may be nil.
-func (f *Format[R]) Encode(row *R, carried *codec.Drift) ([]byte, error) {
+func (f *Form) Encode(row any, carried *codec.Drift) ([]byte, error) {
 	b, _, err := f.Append(make([]byte, 0, 256), row, carried)
 	return b, err
 }
 
 // Append is Encode into an empty buffer. It also reports whether Decode is known to give an equal row.
-func (f *Format[R]) Append(dst []byte, row *R, carried *codec.Drift) (b []byte, exact bool, err error) {
+func (f *Form) Append(dst []byte, row any, carried *codec.Drift) (b []byte, exact bool, err error) {
 	b, exact, err = f.Codecs[f.Version].AppendExact(append(dst, byte(f.Version)), row, carried)
 	if err != nil {
 		return nil, false, fmt.Errorf("table %q: %w: the row cannot be encoded: %v", f.table, ErrInvalid, err)
@@ -145,14 +157,15 @@ func (f *Format[R]) Append(dst []byte, row *R, carried *codec.Drift) (b []byte, 
 // Flat is codec.Codec.Flat for the rows of this build.
 func (f *Form) Flat() bool { return f.Codecs[f.Version].Flat() }
 
-// Decode reads a row of any build. The result shares no memory with b.
-func (f *Format[R]) Decode(b []byte) (row R, extra Extra, err error) {
+// Decode reads a row of any build. The result shares no memory with b. After an error, it is nil or incomplete.
+func (f *Form) Decode(b []byte) (row any, extra Extra, err error) {
 	if len(b) == 0 {
 		return row, extra, fmt.Errorf("table %q: a row is missing: %w", f.table, ErrMismatch)
 	}
 	switch version := int(b[0]); {
 	case version == f.Version:
-		row, extra, err = decode[R](&f.Form, b)
+		row = reflect.New(f.rowType).Interface()
+		extra, err = f.decode(b, row)
 	case f.migrations[version] != nil:
 		row, extra, err = f.migrations[version](b)
 	default:
@@ -165,7 +178,7 @@ func (f *Format[R]) Decode(b []byte) (row R, extra Extra, err error) {
 }
 
 // DecodeWhole is Decode, but fails if the row has a field that this build neither has nor declares as dropped.
-func (f *Format[R]) DecodeWhole(b []byte) (R, error) {
+func (f *Form) DecodeWhole(b []byte) (any, error) {
 	row, extra, err := f.Decode(b)
 	if err == nil && extra.Carried != nil {
 		err = f.unknownFields(extra.Carried.Unknown, "which this build lacks")
@@ -178,15 +191,16 @@ func (f *Form) unknownFields(fields []string, problem string) error {
 }
 
 // decode follows the rules for the state of an object, see group.DefineObject.
-func decode[T any](f *Form, b []byte) (row T, extra Extra, err error) {
+func (f *Form) decode(b []byte, row any) (extra Extra, err error) {
 	version := int(b[0])
 	c := f.Codecs[version]
 	if c.Lends() {
 		b = bytes.Clone(b)
 	}
-	drift, err := c.DecodeDrift(b[1:], &row, true)
+	drift, err := c.DecodeDrift(b[1:], row, true)
 	if err != nil {
-		return row, extra, fmt.Errorf("table %q: a row cannot be read (%v): run the build that wrote it, or convert it with group.MigrateRows or group.MigrateItems: %w", f.table, err, ErrMismatch)
+		return extra, fmt.Errorf("table %q: a row cannot be read (%v): run the build that wrote it, "+
+			"or convert it with group.MigrateRows or group.MigrateItems: %w", f.table, err, ErrMismatch)
 	}
 	if len(drift.Dropped) > 0 && version == f.Version {
 		extra.Dropped = drift
@@ -202,5 +216,5 @@ func decode[T any](f *Form, b []byte) (row T, extra Extra, err error) {
 	default:
 		extra.Carried = drift
 	}
-	return row, extra, err
+	return extra, err
 }

@@ -10,9 +10,11 @@ import (
 )
 
 // A KeyFormat encodes keys so that the order of their bytes is their natural one, and none is the beginning of another.
-type KeyFormat[K any] struct {
+// Its methods take a pointer to a key.
+type KeyFormat struct {
 	// Shape names the kinds of the parts. Types with the same shape have the same bytes.
 	Shape string
+	Type  reflect.Type
 	parts []keyPart
 }
 
@@ -22,14 +24,14 @@ type keyPart struct {
 	kind string
 }
 
-// NewKeyFormat returns an error if K cannot be a key.
-func NewKeyFormat[K any]() (*KeyFormat[K], error) {
-	parts, err := partsOf(reflect.TypeFor[K](), nil)
+// NewKeyFormat returns an error if the type cannot be a key.
+func NewKeyFormat(t reflect.Type) (*KeyFormat, error) {
+	parts, err := partsOf(t, nil)
 	kinds := make([]string, len(parts))
 	for i, p := range parts {
 		kinds[i] = p.kind
 	}
-	return &KeyFormat[K]{strings.Join(kinds, ","), parts}, err
+	return &KeyFormat{strings.Join(kinds, ","), t, parts}, err
 }
 
 func partsOf(t reflect.Type, path []int) (parts []keyPart, err error) {
@@ -61,26 +63,26 @@ func partsOf(t reflect.Type, path []int) (parts []keyPart, err error) {
 }
 
 // Encode returns the bytes of a key.
-func (f *KeyFormat[K]) Encode(key K) []byte {
-	return encodeParts(reflect.ValueOf(&key).Elem(), f.parts)
+func (f *KeyFormat) Encode(key any) []byte {
+	return encodeParts(reflect.ValueOf(key).Elem(), f.parts)
 }
 
 // Fields returns the bytes with which all keys begin that have the first n fields of a struct.
-func (f *KeyFormat[K]) Fields(key K, n int) ([]byte, error) {
+func (f *KeyFormat) Fields(key any, n int) ([]byte, error) {
 	if last := f.parts[len(f.parts)-1].path; last == nil || n < 1 || n > last[0]+1 {
-		return nil, fmt.Errorf("%w: a key of type %s does not have %d fields", ErrInvalid, reflect.TypeFor[K](), n)
+		return nil, fmt.Errorf("%w: a key of type %s does not have %d fields", ErrInvalid, f.Type, n)
 	}
 	parts := f.parts
 	for parts[len(parts)-1].path[0] >= n {
 		parts = parts[:len(parts)-1]
 	}
-	return encodeParts(reflect.ValueOf(&key).Elem(), parts), nil
+	return encodeParts(reflect.ValueOf(key).Elem(), parts), nil
 }
 
 // Prefix returns the bytes with which all keys begin that continue the last part of a key.
-func (f *KeyFormat[K]) Prefix(key K) ([]byte, error) {
+func (f *KeyFormat) Prefix(key any) ([]byte, error) {
 	if f.parts[len(f.parts)-1].kind != "bytes" {
-		return nil, fmt.Errorf("%w: a key of type %s does not end with a string or bytes", ErrInvalid, reflect.TypeFor[K]())
+		return nil, fmt.Errorf("%w: a key of type %s does not end with a string or bytes", ErrInvalid, f.Type)
 	}
 	b := f.Encode(key)
 	return b[:len(b)-len(endOfBytes)], nil

@@ -26,8 +26,9 @@ type keyFields struct {
 }
 
 // DeclareKeyFields sets t.KeyFields from the names of Go fields. KeysOf must pass each row and its key to the function that it returns.
-func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (check func(row *R, key []byte), err error) {
-	rowType, declared := reflect.TypeFor[R](), new(keyFields)
+// Rows are passed as pointers.
+func DeclareKeyFields(t *Table, names []string, key func(row any) []byte) (check func(row any, key []byte), err error) {
+	rowType, declared := t.Form.Type(), new(keyFields)
 	var parts []keyPart
 	var stored, kinds []string
 	for _, name := range names {
@@ -48,7 +49,7 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 	if shape := strings.Join(kinds, ","); shape != t.KeyShape {
 		return nil, fmt.Errorf("the key is (%s), and the fields are (%s): name one field for each part of the key", t.KeyShape, shape)
 	}
-	fits := func(row *R, key []byte) bool {
+	fits := func(row any, key []byte) bool {
 		v := reflect.ValueOf(row).Elem()
 		for _, part := range parts {
 			if _, err := v.FieldByIndexErr(part.path); err != nil { // an embedded pointer is nil
@@ -59,18 +60,19 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 	}
 	for _, part := range parts {
 		for _, sample := range []int64{0, 1, -2, 0x0123456789abcdef} {
-			var row R
+			row := reflect.New(rowType).Elem()
 			for _, other := range parts {
-				allocate(reflect.ValueOf(&row).Elem(), other.path)
+				allocate(row, other.path)
 			}
-			edit.SetSample(reflect.ValueOf(&row).Elem().FieldByIndex(part.path), sample, 1)
-			if !fits(&row, key(row)) {
+			edit.SetSample(row.FieldByIndex(part.path), sample, 1)
+			pointer := row.Addr().Interface()
+			if !fits(pointer, key(pointer)) {
 				return nil, fmt.Errorf("the key function does not return just %s, unchanged and in this order, for the row %+v", strings.Join(names, ", "), row)
 			}
 		}
 	}
 	t.KeyFields, t.keyFields = stored, declared
-	return func(row *R, key []byte) {
+	return func(row any, key []byte) {
 		if !fits(row, key) {
 			declared.refuted.Store(true)
 		}

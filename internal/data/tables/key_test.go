@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"reflect"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ type everyKind struct {
 }
 
 func TestKeysHaveTheirNaturalOrder(t *testing.T) {
-	f, err := NewKeyFormat[everyKind]()
+	f, err := NewKeyFormat(reflect.TypeFor[everyKind]())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,14 +43,15 @@ func TestKeysHaveTheirNaturalOrder(t *testing.T) {
 		all := rapid.SliceOfN(rapid.Custom(draw), 20, 20).Draw(t, "keys")
 		for _, a := range all {
 			want := fmt.Sprintf("%q, %d, %q, %s, %d", a.Text, a.Inner.Int, a.Inner.ID, a.At.UTC().Format(time.RFC3339Nano), a.Uint)
-			if got := ShowKey(f.Shape, f.Encode(a)); got != want {
+			if got := ShowKey(f.Shape, f.Encode(&a)); got != want {
 				t.Fatalf("shown as %s, want %s", got, want)
 			}
-			fields, _ := f.Fields(a, 2)
+			fields, _ := f.Fields(&a, 2)
 			for _, b := range all {
 				want := cmp.Or(cmp.Compare(a.Text, b.Text), cmp.Compare(a.Inner.Int, b.Inner.Int), cmp.Compare(a.Inner.ID[0], b.Inner.ID[0]), a.At.Compare(b.At), cmp.Compare(a.Uint, b.Uint))
-				if bytes.Compare(f.Encode(a), f.Encode(b)) != want || bytes.HasPrefix(f.Encode(b), fields) != (a.Text == b.Text && a.Inner == b.Inner) {
-					t.Fatalf("%+v and %+v are %x and %x", a, b, f.Encode(a), f.Encode(b))
+				if bytes.Compare(f.Encode(&a), f.Encode(&b)) != want ||
+					bytes.HasPrefix(f.Encode(&b), fields) != (a.Text == b.Text && a.Inner == b.Inner) {
+					t.Fatalf("%+v and %+v are %x and %x", a, b, f.Encode(&a), f.Encode(&b))
 				}
 			}
 		}
@@ -58,7 +60,8 @@ func TestKeysHaveTheirNaturalOrder(t *testing.T) {
 
 func refused[K any](t *testing.T) {
 	t.Helper()
-	if _, err := NewKeyFormat[K](); err == nil {
+	_, err := NewKeyFormat(reflect.TypeFor[K]())
+	if err == nil {
 		t.Errorf("%T can be a key", *new(K))
 	}
 }

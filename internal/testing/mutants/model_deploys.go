@@ -35,7 +35,7 @@ var deployMutants = []Mutant{
 	foundByDeploys("canary-drops-a-field-alone", "internal/data/tables/write.go",
 		"carried = stored.Dropped.KeepDropped()", "carried = stored.Carried", "fields"),
 	foundByDeploys("migration-forgets-renamed-fields", "internal/data/tables/format.go",
-		"\tf.history.Add(c)\n", "\t_ = c\n", "fields"),
+		"f.history.Add(c)\n\tf.findNeeds()", "f.findNeeds()", "fields"),
 	foundByDeploys("fixed-limit-is-a-refusal", "internal/state/retryable/retryable.go",
 		"range reasons {", "range append(reasons[:], group.ErrTableLimit) {", "limits"),
 	foundByDeploys("full-object-uses-up-a-message", "internal/data/tables/tx.go",

@@ -71,7 +71,7 @@ var indexMutants = []Mutant{
 		"rows.Range{}.Through(last)", "rows.Range{}", "calls"),
 	foundInIndexes("page-skips-verification", "internal/state/rsm/indexing/probe.go",
 		"err == nil && !keys.Has(place.Key) {", "err == nil && len(keys) < 0 {", "calls").
-		with("group/global_hits.go", "hasKey := keys.Has(h.Place.Key)", "hasKey := len(keys) >= 0"),
+		with("group/global_hits.go", "= decoded, x.keys.finds(decoded, h.Place.Key)", "= decoded, true"),
 	foundInIndexes("page-does-not-include", "internal/cluster/indexes/page.go",
 		"r.Including", "r.Including[:0]", "calls"),
 	foundInIndexes("backup-has-no-eager-cut", indexStage,

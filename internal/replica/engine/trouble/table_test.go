@@ -1,6 +1,7 @@
 package trouble
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -22,7 +23,7 @@ func TestAFullTableStillEndsTroubles(t *testing.T) {
 }
 
 func TestUnreadableRowsAreForgottenAfterTheLastFailure(t *testing.T) {
-	format, err := tables.NewFormat[int]("posts")
+	format, err := tables.NewForm("posts", reflect.TypeFor[int]())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"math"
+	"reflect"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
@@ -35,7 +36,7 @@ func (r *runner) erase() {
 // hasRowFor reports whether the last survey has found a row for an entry of a shard.
 func (r *runner) hasRowFor(shard string, at globalindex.Place) bool {
 	p := r.programs[0]
-	format, _ := tables.NewKeyFormat[int]() // an int is a valid key
+	format, _ := tables.NewKeyFormat(reflect.TypeFor[int]()) // an int is a valid key
 	for _, x := range p.indexes() {
 		for in, w := range r.present.all() {
 			if objectNames[in.object] != at.Object || !strings.Contains(shard, "/"+x.name+"/") {
@@ -45,7 +46,7 @@ func (r *runner) hasRowFor(shard string, at globalindex.Place) bool {
 				w = p.stored(w)
 			}
 			for _, key := range x.storedKeysOf(w) {
-				if bytes.Equal(format.Encode(key), at.Key) {
+				if bytes.Equal(format.Encode(&key), at.Key) {
 					return true
 				}
 			}
