@@ -182,7 +182,14 @@ func ask[T any](ctx context.Context, in *Inspector, q api.Of[T], about api.About
 	if c := in.Catalog.Load(); c != nil {
 		return here(ctx, c, about)
 	}
-	r, timeout := Request{Question: string(q), About: about}, rpc.AskTimeout
+	v, err := rpc.Decoded[T](in.askHolder(ctx, string(q), about))
+	setUTC(reflect.ValueOf(&v))
+	return v, err
+}
+
+// askHolder sends a question to a node that has a copy of the catalog, and returns the encoded answer.
+func (in *Inspector) askHolder(ctx context.Context, question string, about api.About) ([]byte, error) {
+	r, timeout := Request{Question: question, About: about}, rpc.AskTimeout
 	if deadline, _ := ctx.Deadline(); in.Catalog.Subscribes() { // heartbeats tell it when the holder has stopped
 		timeout = deadline.Sub(in.Exec.Now())
 		r.Within = timeout + time.Second
@@ -190,9 +197,7 @@ func ask[T any](ctx context.Context, in *Inspector, q api.Of[T], about api.About
 			r.Entering = in.ID
 		}
 	}
-	v, err := rpc.Decoded[T](in.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpQuestion, r), true, timeout))
-	setUTC(reflect.ValueOf(&v))
-	return v, err
+	return in.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpQuestion, r), true, timeout)
 }
 
 type enteringKey struct{}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
@@ -59,7 +60,7 @@ type callStream struct {
 
 	next        chan streamCall // to an idle worker
 	calls, idle atomic.Int32
-	watches     sync.Map         // number of the request → context.CancelFunc
+	watches     atomics.Map      // number of the request → context.CancelFunc
 	gaveUp      cancellation.Log // queries, by the numbers of their requests
 }
 

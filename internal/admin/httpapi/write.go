@@ -43,8 +43,12 @@ type audit struct {
 // declaredWrite is a Write without its type parameters.
 type declaredWrite struct {
 	description
+	event         string
 	long, untimed bool
-	serve         func(*Server, Binding, http.ResponseWriter, *http.Request) error
+	// read returns the valid body of a request.
+	read func(r *http.Request, name string, q *query) (body any, err error)
+	// finish returns the answer to a write that has succeeded, and what the log says about it.
+	finish func(body, result any) (answer any, done audit)
 }
 
 // writes has all declarations by route.
@@ -57,7 +61,27 @@ func declare[B, A any](w Write[B, A]) *Write[B, A] {
 		d.body = nil
 	}
 	w.route = d.route
-	writes[w.route] = declaredWrite{d, w.long, w.untimed, w.serve}
+	read := func(r *http.Request, name string, q *query) (_ any, err error) {
+		var body B
+		if w.fromQuery != nil {
+			body = w.fromQuery(q)
+		} else if q.err == nil {
+			err = readJSON(r, &body)
+		}
+		err = cmp.Or(q.err, err)
+		if err == nil && w.check != nil {
+			err = w.check(name, body)
+		}
+		return body, err
+	}
+	finish := func(body, result any) (any, audit) {
+		answer, _ := result.(A)
+		if w.audit == nil {
+			return answer, audit{attrs: withBody(body)}
+		}
+		return answer, w.audit(body.(B), answer)
+	}
+	writes[w.route] = declaredWrite{d, w.event, w.long, w.untimed, read, finish}
 	return &w
 }
 
@@ -81,50 +105,34 @@ func (w *Write[B, A]) Runs(run func(ctx context.Context, name string, body B) er
 	return Binding{w.route, func(ctx context.Context, name string, body any) (any, error) { return nil, run(ctx, name, body.(B)) }}
 }
 
-// read returns the name in the path of a request, and its valid body.
-func (w *Write[B, A]) read(r *http.Request) (name string, body B, err error) {
-	if name, err = thingOf(r); err != nil {
-		return name, body, err
-	}
-	q := readQuery(r, writes[w.route].query...)
-	if w.fromQuery != nil {
-		body = w.fromQuery(q)
-	} else if q.err == nil {
-		err = readJSON(r, &body)
-	}
-	if err = cmp.Or(q.err, err); err == nil && w.check != nil {
-		err = w.check(name, body)
-	}
-	return name, body, err
-}
-
 // serve carries out a request, and records it in the log and as an event.
-func (w *Write[B, A]) serve(s *Server, bound Binding, out http.ResponseWriter, r *http.Request) error {
-	name, body, err := w.read(r)
+func (w declaredWrite) serve(s *Server, bound Binding, out http.ResponseWriter, r *http.Request) error {
+	name, err := thingOf(r)
 	if err != nil {
 		return err
 	}
-	var answer A
-	if err := s.node.Change(r.Context(), func(ctx context.Context) error {
-		v, err := bound.Run(ctx, name, body)
-		answer, _ = v.(A)
+	body, err := w.read(r, name, readQuery(r, w.query...))
+	if err != nil {
 		return err
-	}); err != nil {
+	}
+	var answer any
+	err = s.node.Change(r.Context(), func(ctx context.Context) (err error) {
+		answer, err = bound.Run(ctx, name, body)
+		return err
+	})
+	if err != nil {
 		if w.untimed && KindOf(err) == KindUnknownOutcome { // it has changed some objects
 			s.audit(r, w.event, audit{detail: "incomplete", attrs: withBody(body, "error", err)})
 		}
 		return err
 	}
-	if w.audit != nil {
-		s.audit(r, w.event, w.audit(body, answer))
-	} else {
-		s.audit(r, w.event, audit{attrs: withBody(body)})
-	}
+	answer, done := w.finish(body, answer)
+	s.audit(r, w.event, done)
 	return writeJSON(out, answer)
 }
 
 // withBody returns the attributes of a log line that begin with the body.
-func withBody[B any](body B, more ...any) []any {
+func withBody(body any, more ...any) []any {
 	return append([]any{"body", fmt.Sprintf("%+v", body)}, more...)
 }
 

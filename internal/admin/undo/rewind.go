@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -228,7 +229,7 @@ func (u *Undoer) ask(ctx context.Context, g *catalog.Group, request protocol.Req
 type stageDone struct {
 	number int64
 	stage  catalog.RewindStage
-	groups *sync.Map // by ident.GroupID
+	groups *atomics.Map // by ident.GroupID
 }
 
 // eachOf is each for the groups that have not finished the stage of a rewind. While that is freezing, the first failure ends it.
@@ -236,7 +237,7 @@ func (u *Undoer) eachOf(ctx context.Context, r *catalog.Rewind, all []*catalog.G
 	ctx, cancel := scheduler.WithCancel(ctx, u.Exec)
 	defer cancel()
 	if u.done.number != r.Number || u.done.stage != r.Stage || r.Stage == catalog.Freezing { // that needs all answers
-		u.done = stageDone{r.Number, r.Stage, new(sync.Map)}
+		u.done = stageDone{r.Number, r.Stage, new(atomics.Map)}
 	}
 	return u.each(ctx, all, func(ctx context.Context, g *catalog.Group) error {
 		if _, done := u.done.groups.Load(g.ID); done {

@@ -7,7 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"sync"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // A Meter counts the memory of one request while its JSON becomes a command, and the result becomes JSON.
@@ -74,7 +75,7 @@ func Fits(b []byte, t reflect.Type) error {
 	return nil
 }
 
-var largestOf sync.Map // reflect.Type → int
+var largestOf atomics.Map // reflect.Type → int
 
 // largest returns the most that one value of the JSON can add to a t. It is at least 1.
 func largest(t reflect.Type) int {

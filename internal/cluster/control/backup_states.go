@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
@@ -24,7 +24,7 @@ type states struct {
 	table      *backupTable
 	ends       logEnds
 	waited     atomic.Int64 // ns that were spent on groups without a leader
-	withoutCut sync.Map     // see lostCut; by GroupID
+	withoutCut atomics.Map  // see lostCut; by GroupID
 }
 
 const (

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
@@ -176,7 +177,7 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 		}
 	}
 	var left leftOut
-	var types sync.Map
+	var types atomics.Map
 	done, err := restore(func(ctx context.Context, g *backup.Group, state io.Reader) error {
 		name := cmp.Or(o.As, g.Name)
 		if len(g.Unused) > 0 {

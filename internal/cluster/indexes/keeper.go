@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
@@ -40,7 +41,7 @@ func (s *Service) leads() bool {
 
 // keep starts the keepers while this node leads the catalog. In a fleet without indexes it only waits for the catalog to change.
 func (s *Service) keep(ctx context.Context) {
-	var running sync.Map // by name
+	var running atomics.Map // by name
 	var known []name
 	var builds, records = s.Catalog.Builds(), s.Catalog.RecentIndexes()
 	for first, tidied := true, int64(0); ; {

@@ -24,10 +24,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
@@ -50,7 +50,7 @@ type Service struct {
 	outages     outages
 	stuckShards outages // whose members on this node have given no hint in time
 	litter      litter
-	troubles    sync.Map // of the keepers that run here, by name
+	troubles    atomics.Map // of the keepers that run here, by name
 }
 
 // Parts are the parts of a node that are built after its host.

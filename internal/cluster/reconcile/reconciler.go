@@ -12,11 +12,11 @@ package reconcile
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
@@ -79,9 +79,9 @@ type Reconciler struct {
 	leadersChanged scheduler.Signal // a member here began or ceased to lead, or its group changed
 	caughtUp       atomic.Bool      // the copy of the catalog is newer than the start of this node, see catchUpOnce
 	damagedAsked   atomic.Uint32    // see damagedHere
-	awaited        sync.Map         // NodeIDs, see awaitPreferred
+	awaited        atomics.Map      // NodeIDs, see awaitPreferred
 	unsuited       atomic.Bool      // some groups stay here because of the builds, see suited
-	unhosted       sync.Map         // GroupIDs whose type the program lacks, so that each is logged once
+	unhosted       atomics.Map      // GroupIDs whose type the program lacks, so that each is logged once
 }
 
 // New returns a reconciler that does nothing yet.

@@ -2,8 +2,9 @@ package codec
 
 import (
 	"reflect"
-	"sync"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // Copy returns what decoding the whole encoding of a state would give, in a small part of the time. The state must have been encoded without an
@@ -25,7 +26,7 @@ func Copy(state any) (copied any, ok bool) {
 }
 
 // copiers has a *copier for each reflect.Type, nil if there can be none.
-var copiers sync.Map
+var copiers atomics.Map
 
 // A copier copies the values of one layout.
 type copier struct {

@@ -14,8 +14,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // pieceBytes is about how much is written at once.
@@ -344,7 +345,7 @@ func (e *encoder) dynamic(v reflect.Value) {
 	e.rounds = rounds
 }
 
-var dynamicCodecs sync.Map // by reflect.Type
+var dynamicCodecs atomics.Map // by reflect.Type
 
 // number writes a number from JSON. Integers of up to 64 bits are exact.
 func (e *encoder) number(n json.Number) {

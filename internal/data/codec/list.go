@@ -8,7 +8,8 @@ import (
 	"io"
 	"iter"
 	"reflect"
-	"sync"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // WriteList writes a head and then n values. Use it for the snapshot of a state that is a tree: the values are encoded one
@@ -94,7 +95,7 @@ func listCodecs[H, T any]() (head, value *Codec, err error) {
 }
 
 // knownCodecs maps a reflect.Type to its *Codec. Building one takes longer than reading a short list.
-var knownCodecs sync.Map
+var knownCodecs atomics.Map
 
 func listCodec(t reflect.Type) (*Codec, error) {
 	if c, known := knownCodecs.Load(t); known {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"iter"
 	"strings"
-	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
@@ -18,7 +18,7 @@ type Past struct {
 
 	from     Position
 	segments []placed // that have changes from there on
-	failure  atomic.Pointer[error]
+	failure  atomics.Pointer[error]
 }
 
 // Before returns the rows without the changes from a position on. The caller must check that the history covers it.
@@ -39,7 +39,7 @@ func (p *Past) Sample(skips int) *Past {
 
 // Err returns an error if Skip has, or if a space was read that has changed without versions or is damaged. What was read must then be dropped.
 func (p *Past) Err() error {
-	if err := p.failure.Load(); err != nil {
+	if err := atomics.Load(&p.failure); err != nil {
 		return *err
 	}
 	return nil
@@ -62,7 +62,7 @@ func (p *Past) check(space string) {
 	p.fail(fmt.Errorf("%s after that time: %w", what, ErrUnknown))
 }
 
-func (p *Past) fail(err error) { p.failure.CompareAndSwap(nil, &err) }
+func (p *Past) fail(err error) { atomics.CompareAndSwap(&p.failure, nil, &err) }
 
 // Versions yields what each change from the position on has overwritten in a key, the oldest first. Their Version must have had no New.
 func (p *Past) Versions(space string, key []byte) iter.Seq[[]byte] {

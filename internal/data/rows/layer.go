@@ -2,7 +2,8 @@ package rows
 
 import (
 	"iter"
-	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // Large tables have three layers. A read asks them from the top:
@@ -28,7 +29,7 @@ type Disk interface {
 }
 
 // Frozen is what lies below a Memory.
-type Frozen struct{ layers atomic.Pointer[layers] }
+type Frozen struct{ layers atomics.Pointer[layers] }
 
 type layers struct {
 	changes *Memory // nil if the disk has them
@@ -40,12 +41,12 @@ func freeze(changes *Memory, d Disk) *Frozen {
 		changes = &Memory{spaces: changes.spaces, total: changes.total, below: freeze(nil, d), tried: changes.tried}
 	}
 	f := new(Frozen)
-	f.layers.Store(&layers{changes, d})
+	atomics.Store(&f.layers, &layers{changes, d})
 	return f
 }
 
 func (f *Frozen) source() Source {
-	l := f.layers.Load()
+	l := atomics.Load(&f.layers)
 	if l.changes != nil {
 		return l.changes
 	}
@@ -53,33 +54,33 @@ func (f *Frozen) source() Source {
 }
 
 // Disk returns the lowest layer.
-func (f *Frozen) Disk() Disk { return f.layers.Load().disk }
+func (f *Frozen) Disk() Disk { return atomics.Load(&f.layers).disk }
 
 // Rows returns all rows. Call it and Changes only before Stored.
-func (f *Frozen) Rows() Reader { return f.layers.Load().changes }
+func (f *Frozen) Rows() Reader { return atomics.Load(&f.layers).changes }
 
 // Buffered returns about how many bytes of memory the changes need.
 func (f *Frozen) Buffered() int64 {
-	top, _ := f.layers.Load().changes.Buffered()
+	top, _ := atomics.Load(&f.layers).changes.Buffered()
 	return top
 }
 
 // InUse reports whether commands have run on these rows here, as on a leader. They are then likely to be read again.
-func (f *Frozen) InUse() bool { return f.layers.Load().changes.tried }
+func (f *Frozen) InUse() bool { return atomics.Load(&f.layers).changes.tried }
 
 // Inherits reports whether the rows that the disk has in a space still count.
 func (f *Frozen) Inherits(space string) bool {
-	s := f.layers.Load().changes.spaces[space]
+	s := atomics.Load(&f.layers).changes.spaces[space]
 	return s != nil && s.inherits
 }
 
 // Changes yields those of a space that has rows, in order. A nil value is a delete.
 func (f *Frozen) Changes(space string) iter.Seq2[[]byte, []byte] {
-	return f.layers.Load().changes.spaces[space].scan(Range{})
+	return atomics.Load(&f.layers).changes.spaces[space].scan(Range{})
 }
 
 // Stored frees the changes, since a disk has them now.
-func (f *Frozen) Stored(d Disk) { f.layers.Store(&layers{disk: d}) }
+func (f *Frozen) Stored(d Disk) { atomics.Store(&f.layers, &layers{disk: d}) }
 
 // Disk returns nil if all rows are in memory.
 func (m *Memory) Disk() Disk {
@@ -106,7 +107,7 @@ func (m *Memory) Buffered() (top, frozen int64) {
 		top += s.buffered
 	}
 	if m.below != nil {
-		frozen, _ = m.below.layers.Load().changes.Buffered()
+		frozen, _ = atomics.Load(&m.below.layers).changes.Buffered()
 	}
 	return top, frozen
 }
@@ -117,10 +118,10 @@ func (m *Memory) Freeze(create func() Disk) *Frozen {
 	if m.below == nil {
 		m.below = freeze(nil, create())
 	}
-	l, top := m.below.layers.Load(), make(map[string]*keySpace, len(m.spaces))
+	l, top := atomics.Load(&m.below.layers), make(map[string]*keySpace, len(m.spaces))
 	for name, s := range m.spaces {
 		top[name] = newSpace(s.size, true)
-		top[name].gaps.Store(s.gaps.Load())
+		atomics.Store(&top[name].gaps, atomics.Load(&s.gaps))
 		if s.inherits && l.changes != nil {
 			merged := l.changes.spaces[name].clone()
 			for key, value := range s.scan(Range{}) {
@@ -138,7 +139,7 @@ func (m *Memory) Freeze(create func() Disk) *Frozen {
 func (m *Memory) Pinned() *Memory {
 	v := m.clone()
 	if m.below != nil {
-		l := m.below.layers.Load()
+		l := atomics.Load(&m.below.layers)
 		v.below = freeze(l.changes, l.disk.Pin())
 	}
 	return v

@@ -5,9 +5,10 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"sync/atomic"
 
 	"github.com/google/btree"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // Overhead is about how many bytes of memory a row needs beside its key and value.
@@ -29,7 +30,7 @@ type keySpace struct {
 	size     Size  // of all layers
 	buffered int64 // memory of the tree
 	inherits bool  // the rows of the layers below count, so the tree also has tombstones
-	gaps     atomic.Pointer[[]Range]
+	gaps     atomics.Pointer[[]Range]
 }
 
 // treeOf returns the tree of a space. If a field or a method named its type, every package that can reach a Memory
@@ -66,7 +67,7 @@ func newSpace(size Size, inherits bool) *keySpace {
 
 func (s *keySpace) clone() *keySpace {
 	c := &keySpace{tree: treeOf(s).Clone(), size: s.size, buffered: s.buffered, inherits: s.inherits}
-	c.gaps.Store(s.gaps.Load())
+	atomics.Store(&c.gaps, atomics.Load(&s.gaps))
 	return c
 }
 

@@ -3,6 +3,8 @@ package rows
 import (
 	"bytes"
 	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // A table that is used as a queue is read where its rows were just deleted. So that each read does not pass all of these again, a space remembers
@@ -84,7 +86,7 @@ func (c *cursor) next() (row, bool) {
 }
 
 func (s *keySpace) knownGaps() []Range {
-	if gaps := s.gaps.Load(); gaps != nil {
+	if gaps := atomics.Load(&s.gaps); gaps != nil {
 		return *gaps
 	}
 	return nil
@@ -114,7 +116,7 @@ func (s *keySpace) addGap(gap Range) {
 			gaps = append(gaps, older)
 		}
 	}
-	s.gaps.Store(&gaps)
+	atomics.Store(&s.gaps, &gaps)
 }
 
 // endGapsAt is called for each key that gets a row. It keeps the key.
@@ -123,7 +125,7 @@ func (s *keySpace) endGapsAt(key []byte) {
 		if gap.Contains(key) {
 			gaps := slices.Clone(s.knownGaps())
 			gaps[i] = gap.until(key)
-			s.gaps.Store(&gaps)
+			atomics.Store(&s.gaps, &gaps)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
@@ -47,7 +48,7 @@ func (e *applyEvents) Applied(index uint64) {
 
 func (e *applyEvents) Failed(reason error) { e.loop.call(func() { (*member)(e).fail(reason) }) }
 func (e *applyEvents) SettingsChanged()    { e.loop.call((*member)(e).adoptSettings) }
-func (e *applyEvents) Failure() error      { return e.info.Load().Failed }
+func (e *applyEvents) Failure() error      { return atomics.Load(&e.info).Failed }
 
 func (e *applyEvents) LifeChanged() {
 	e.loop.call(func() { e.applier.Leadership.AdoptLife((*member)(e).running()) })
@@ -66,7 +67,7 @@ func (e *applyEvents) Encoded(err error) {
 	m, why := (*member)(e), ""
 	if err != nil {
 		why = err.Error()
-	} else if m.info.Load().Unsaved == "" {
+	} else if m.published().Unsaved == "" {
 		return
 	}
 	m.whileRunning(func() {
@@ -90,7 +91,7 @@ func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err, cause error) err
 }
 
 func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, offer applier.Deferrer) {
-	m, info := (*member)(e), e.info.Load()
+	m, info := (*member)(e), atomics.Load(&e.info)
 	asleep := info.Asleep && !info.AwaitsTurn && !m.recallsBehind() // else the next start must look whether all members have everything
 	asleep = asleep && m.host.ctx.Err() == nil                      // a member that is in memory at Close is loaded by the next start, as without this snapshot
 	if asleep && m.applier.UnloadAfter() > 0 && !m.applier.Leadership.HasEffects() {

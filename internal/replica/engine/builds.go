@@ -14,7 +14,7 @@ import (
 
 // builds returns the member's view of the builds of its group. Any goroutine may call it.
 func (m *member) builds() builds.Group {
-	return builds.Group{Nodes: &m.host.Versions.Nodes, Spec: &m.spec, Config: m.info.Load().Config}
+	return builds.Group{Nodes: &m.host.Versions.Nodes, Spec: &m.spec, Config: m.published().Config}
 }
 
 // check returns why a command of a state machine must not be proposed.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
@@ -144,7 +145,7 @@ func TestEqualBuildsCostNoAllocation(t *testing.T) {
 	own := behavingBuild(2)
 	all := appversion.NewFleet(map[ident.NodeID]appversion.Published{1: {Build: behavingBuild(2)}, 2: {Build: behavingBuild(2)}})
 	m := &member{host: &Host{Versions: Versions{Nodes: builds.Nodes{Own: own, Published: func() *appversion.Fleet { return all }}}}}
-	m.info.Store(&Info{})
+	atomics.Store(&m.info, &Info{})
 	if n := testing.AllocsPerRun(100, func() {
 		if m.host.Versions.Mixed() != nil || !m.builds().AllKnow(m.applier.Kind(), "step") {
 			t.Error("equal builds count as different")

@@ -128,11 +128,11 @@ func (r *trialRun) checkClaims(grant ReadGrant, answer []byte) {
 	if r.verdicts == nil {
 		r.verdicts = new(globalindex.Verdicts)
 	}
-	grant.Member.host.config.Indexes.Confirm(r.claims, r.verdicts, func() {
+	grantor(grant).host.config.Indexes.Confirm(r.claims, r.verdicts, func() {
 		if r.verdicts.Again {
 			r.granted(grant, nil)
 		} else {
-			r.answer(grant.Member, answer, nil)
+			r.answer(grantor(grant), answer, nil)
 		}
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -160,8 +161,8 @@ func (h *Host) checkRoster(t *testing.T) {
 	active := h.Directory.roster.View()
 	defer active.Close()
 	counted, _ := active.Count()
-	for _, m := range v.Loaded() {
-		g, info := m.spec.Group, m.info.Load()
+	for _, m := range residency.Loaded[*member](v) {
+		g, info := m.spec.Group, m.published()
 		if info.Role == consensus.Leader && !info.Ended() && !g.IsCatalog() {
 			leaders++
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -58,14 +59,14 @@ func TestDestroyIsTriedAgain(t *testing.T) {
 func TestMemberDestroyedWhileItLoadsNeverRuns(t *testing.T) {
 	h := newByHand(t)
 	m := h.loader.newMember(durable.Record{Spec: oneOfThree})
-	m.info.Store(&Info{Group: g1})
+	atomics.Store(&m.info, &Info{Group: g1})
 	fresh, err := m.load(consensus.Start{}, nil, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	m.loop.callWait(m.stop)
 	m.loop.callWait(func() { m.begin(fresh, nil) })
-	if m.running() || m.loop.members.Len() > 0 {
+	if m.running() || scheduleOf(m.loop).Len() > 0 {
 		t.Error("it runs")
 	}
 }

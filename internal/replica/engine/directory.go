@@ -112,7 +112,7 @@ func (h *Directory) Usage(least traffic.Heavy) (u traffic.Usage) {
 	rows := h.disk.AllRowBytes()
 	u.RowReserve, u.HasRows, u.RefusesMoves = rowstore.Reserve(u.Disk), len(rows) > 0, h.disk.Rows.RefusesMoves()
 	v := h.members.View()
-	loaded := v.Loaded()
+	loaded := residency.Loaded[*member](v)
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
 		u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(n.Size, rows[store.Key{Group: g, Member: c.Member}])}}, least)
 	})
@@ -137,7 +137,7 @@ func (h *Directory) Size(g ident.GroupID) (int64, bool) {
 	switch {
 	case u != nil:
 		return u.Size + h.disk.RowBytes(g, u.Common.Member), true
-	case m == nil || m.info.Load().Failed != nil:
+	case m == nil || m.published().Failed != nil:
 		return 0, false
 	}
 	return m.applier.Snapshots.StoredBytes() + m.applier.Snapshots.LogBytes(), true

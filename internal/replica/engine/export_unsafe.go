@@ -98,7 +98,7 @@ func (h *Snapshots) fence(ctx context.Context, g ident.GroupID, number uint64) (
 		}
 		m.setFence(number)
 		fenced = m
-		return UnsafeExport{Leader: m.info.Load().Leader, Index: m.core.Status().Durable}, nil
+		return UnsafeExport{Leader: m.published().Leader, Index: m.core.Status().Durable}, nil
 	})
 	return fenced, s, err
 }
@@ -109,7 +109,7 @@ func (m *member) setFence(number uint64) {
 		m.publish()
 		return
 	}
-	info := *m.info.Load()
+	info := *m.published()
 	info.Fenced = number
 	m.setInfo(&info)
 }
@@ -149,7 +149,7 @@ func (h *Snapshots) Unfence(g ident.GroupID, number uint64) error {
 func (m *member) saveRecord() error { return m.disk.SaveRecord(m.fence) }
 
 // fence is fenced for other goroutines than the event loop.
-func (m *member) fence() uint64 { return m.info.Load().Fenced }
+func (m *member) fence() uint64 { return m.published().Fenced }
 
 // export is Applier.ReplayLog up to s.Index.
 func (m *member) export(s UnsafeExport, skip []watchdog.Position, stuck applier.OnStuck) (UnsafeExport, io.ReadCloser, error) {

@@ -34,7 +34,7 @@ func (d *followerDriver) Send(to ident.NodeID, g ident.GroupID, msg *consensus.M
 
 // connectTails gives the node's tails what they need.
 func (h *loader) connectTails() {
-	h.tails = followers.Tails[member]{
+	h.tails = followers.Tails{
 		Members: &h.members, Memory: &h.memory, Peers: &h.health.peers, Log: h.wal, RoughNow: h.clock.RoughNow, StoreFull: h.health.StoreFull,
 		Load: func(g ident.GroupID) { h.load(g, false, 0, func(error) {}) }, Fold: h.fold, Redeliver: h.deliverLoaded,
 	}

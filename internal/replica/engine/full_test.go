@@ -224,7 +224,7 @@ func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 					overdue(s)
 				}
 			})
-			m.loop.members.VisitAt(&m.place, 0)
+			scheduleOf(m.loop).VisitAt(&m.place, 0)
 			m.loop.visitDue()
 			if !m.core.Asleep() {
 				m.upkeep.proposeDue(m)

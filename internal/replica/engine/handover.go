@@ -13,7 +13,9 @@ import (
 
 // advisor returns what finds other voters for the calls that this node's build cannot serve. Any goroutine may call it.
 func (m *member) advisor() handover.Advisor {
-	return handover.Advisor{Group: m.builds(), Term: m.info.Load().Term, Past: &m.handover, Host: &m.host.Health, Exec: m.host.exec}
+	return handover.Advisor{
+		Group: m.builds(), Term: m.published().Term, Past: &m.handover, Host: &m.host.Health, Exec: m.host.exec,
+	}
 }
 
 // handOver follows an offer, if the member still leads. It runs on the event loop.

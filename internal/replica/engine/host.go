@@ -179,7 +179,7 @@ type shared struct {
 	cancel          context.CancelFunc
 	wg              sync.WaitGroup
 
-	members       residency.Table[member]
+	members       residency.Table
 	memory        residency.Memory
 	troubles      trouble.Table
 	mu            sync.RWMutex  // taken before the lock of members
@@ -215,7 +215,9 @@ func NewHost(c HostConfig) (*Host, error) {
 	}
 	h.Health.peers.Init(c.Node)
 	h.Health.links = cmp.Or(c.Links, links.New(c.Node))
-	h.members.Init(h.closed.Load, func(m *member, listed bool) { h.Directory.roster.List(m.rosterEntry(), listed) })
+	h.members.Init(h.closed.Load, func(m residency.Member, listed bool) {
+		h.Directory.roster.List(asMember(m).rosterEntry(), listed)
+	})
 	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}
 	h.calls = watchdog.New(watchdog.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -330,11 +332,17 @@ func (h *shared) loopOf(g ident.GroupID) *eventLoop {
 }
 
 // member returns this node's member of a group if it is in memory, or nil.
-func (h *shared) member(g ident.GroupID) *member { return h.members.Member(g) }
+func (h *shared) member(g ident.GroupID) *member { return asMember(h.members.Member(g)) }
+
+// asMember returns the member that another package has kept for the engine, or nil.
+func asMember(kept any) *member {
+	m, _ := kept.(*member)
+	return m
+}
 
 // membersIf returns the wanted members in memory, in no order. wanted must not look for others.
 func (h *shared) membersIf(wanted func(*member) bool) []*member {
 	v := h.members.View()
 	defer v.Close()
-	return slices.DeleteFunc(v.Loaded(), func(m *member) bool { return !wanted(m) })
+	return slices.DeleteFunc(residency.Loaded[*member](v), func(m *member) bool { return !wanted(m) })
 }

@@ -221,7 +221,7 @@ func TestHazard89_GroupsThatNeedALeaderWakeAFewAtATime(t *testing.T) {
 			l.updatePace(m)
 		}
 		if n := woken(l); n > 0 {
-			t.Errorf("%d of %d groups wake at once", n, l.members.Len())
+			t.Errorf("%d of %d groups wake at once", n, scheduleOf(l).Len())
 		}
 		l.visitDue()
 		if n := woken(l); n != wakesPerTick {

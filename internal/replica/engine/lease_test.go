@@ -123,7 +123,7 @@ func (c *cluster) leaseGrant() (grant ReadGrant) {
 func (c *cluster) withStandingGrant(f func(*member)) (m *member) {
 	c.t.Helper()
 	c.eventually("a grant stands", func() (stands bool) {
-		m = c.leaseGrant().Member
+		m = grantor(c.leaseGrant())
 		m.loop.callWait(func() {
 			s := m.reads.Standing(reads.Query)
 			if stands = s != nil; stands {
@@ -141,7 +141,7 @@ func TestHazard296_QueriesRenewTheLeaseOfAQuietGroup(t *testing.T) {
 	c, _ := quietGroup(t, quietLease)
 	c.eventually("a lease is renewed before it ends", func() bool {
 		first := c.leaseGrant()
-		h := first.Member.host
+		h := grantor(first).host
 		for {
 			next, err := h.Calls.awaitGrant(t.Context(), g1, reads.Query)
 			if err != nil || next.LeaseUntil != first.LeaseUntil {
@@ -230,7 +230,7 @@ func TestHazard292_ALeaseTellsFollowersOfEachCommitOnce(t *testing.T) {
 	c.leaseGrant()
 	for range 3 {
 		c.command(g1, Proposal{Body: number(1)})
-		m := c.leaseGrant().Member
+		m := grantor(c.leaseGrant())
 		if n := heartbeats(m); n < 2 {
 			t.Errorf("the first query after a commit sends %d heartbeats, want one for each follower", n)
 		}

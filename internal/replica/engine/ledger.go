@@ -106,7 +106,8 @@ func (m *member) admit(p *queue.Proposal) error {
 	if len(command) > limit {
 		return fmt.Errorf("group %q: the command has %d bytes, and MaxCommandBytes allows %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
 	}
-	if err := m.host.Health.reserve.CheckCommand(&m.spec, m.info.Load().Config, a.Type(), command, settles); err != nil {
+	config := m.published().Config
+	if err := m.host.Health.reserve.CheckCommand(&m.spec, config, a.Type(), command, settles); err != nil {
 		return err
 	}
 	if item.Kind == protocol.ItemCommand {

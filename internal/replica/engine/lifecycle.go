@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
@@ -144,7 +145,7 @@ func (h *Lifecycle) start(r durable.Record, leader consensus.MemberID, turnAt in
 	if m.stay.passing = h.memory.Churns(); r.Fenced == 0 {
 		m.turnAt = turnAt
 	}
-	m.info.Store(&Info{Group: r.Group, Name: r.Name, Type: r.Type, Member: r.Member, Fenced: r.Fenced})
+	atomics.Store(&m.info, &Info{Group: r.Group, Name: r.Name, Type: r.Type, Member: r.Member, Fenced: r.Fenced})
 	h.mu.Lock()
 	if !h.members.Add(r.Group, m) {
 		defer h.mu.Unlock()
@@ -215,7 +216,7 @@ func (m *member) stop() {
 	m.applier.Leadership.Resign()
 	m.peers.count(m)
 	m.host.Health.behind.Set(m.spec.Group, nil, nil)
-	info := *m.info.Load()
+	info := *m.published()
 	info.Role, info.Leader, info.Asleep = consensus.Follower, 0, false
 	m.setInfo(&info)
 }

@@ -64,11 +64,11 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	}
 	if restarted {
 		// The leader's process is gone, although its node was hardly silent.
-		h.suspect(0, func(m *member) bool { return m.info.Load().Leader == from })
+		h.suspect(0, func(m *member) bool { return m.published().Leader == from })
 	}
 	if beat.Unheard && !wasDeaf && h.peers.Of(from).Deaf && h.mayBeHeard() {
 		// A leader that can send and not receive may have lost its quorum. Then it does not wake for its timers, and nobody else would.
-		h.suspect(0, func(m *member) bool { return m.info.Load().Leader == from && m.applier.HasDue() })
+		h.suspect(0, func(m *member) bool { return m.published().Leader == from && m.applier.HasDue() })
 	}
 }
 
@@ -137,7 +137,7 @@ func (h *Host) SendHeartbeats() {
 	h.loader.lendMemory()
 	if len(silent) > 0 {
 		h.Health.suspect(liveness.NodeTimeout, func(m *member) bool {
-			leader := m.info.Load().Leader
+			leader := m.published().Leader
 			return silent[leader] || leader == h.node && h.Health.peers.LacksQuorum(m.core.Configuration())
 		})
 	}
@@ -195,7 +195,7 @@ func (h *loader) wakeBehind() {
 // recallsBehind reports whether the next start must load a sleeping member, so that its group looks for members that lack entries. If the
 // group has a leader, only the leader must.
 func (m *member) recallsBehind() bool {
-	info := m.info.Load()
+	info := m.published()
 	return (info.Role == consensus.Leader || info.Leader == 0) && m.host.Health.behind.Of(m.spec.Group) != nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
@@ -82,7 +83,7 @@ func (m *member) begin(fresh bool, err error) {
 		m.peers.count(m)
 		m.succession.awaitSuccessor(m, firstWakePause)
 		m.setFailed(err)
-		info := *m.info.Load()
+		info := *m.published()
 		info.Failed, info.Role, info.Leader, info.Asleep = m.failed, consensus.Follower, 0, false // it may have led until it was unloaded
 		m.setInfo(&info)
 		return
@@ -121,7 +122,7 @@ func (m *member) adoptSettings() {
 	if err := m.adoptTiming(); err != nil {
 		m.host.log.Error("a configuration cannot work and was not adopted", "group", m.spec.Name, "error", err)
 	}
-	if sealed := m.applier.Sealed(); m.info.Load().Sealed != sealed {
+	if sealed := m.applier.Sealed(); m.published().Sealed != sealed {
 		m.publish()
 		m.leadingChanged()
 		if sealed == lifecycle.EndedSeal {
@@ -138,12 +139,12 @@ type decodedConfig struct {
 
 // decodeConfig is rsm.DecodeConfig for members that are loaded. Most have the same configuration as the one before.
 func (h *loader) decodeConfig(b []byte) (group.Config, error) {
-	if last := h.lastConfig.Load(); last != nil && bytes.Equal(last.encoded, b) {
+	if last := atomics.Load(&h.lastConfig); last != nil && bytes.Equal(last.encoded, b) {
 		return last.config, nil
 	}
 	c, err := rsm.DecodeConfig(b)
 	if err == nil {
-		h.lastConfig.Store(&decodedConfig{b, c})
+		atomics.Store(&h.lastConfig, &decodedConfig{b, c})
 	}
 	return c, err
 }

@@ -45,7 +45,7 @@ type eventLoop struct {
 
 	// The rest belongs to the loop's goroutine.
 	taken      inbox // the other half of the double buffer
-	members    liveness.Schedule[*member]
+	members    loopSchedule
 	touched    []*member         // members that may have output
 	gathering  []*member         // members whose commands gather, see mustGather
 	hasty      bool              // other goroutines did not go first, see run
@@ -69,7 +69,7 @@ type eventLoop struct {
 	wakes, unloads liveness.Turns // see visit
 	parked         parked.Table
 	cleanups       cleanup.Table
-	followers      followers.Loop[member]
+	followers      followers.Loop
 	hand           int // position in members, see makeRoom
 
 	bytes atomic.Int64 // memory of the members, see weigh
@@ -83,7 +83,7 @@ func newLoop(h *Host, index int) *eventLoop {
 		done:  make(chan struct{}),
 	}
 	l.parked = parked.Table{Exec: h.exec, Rand: h.config.Rand, Now: l.now, Call: l.call, Courier: h.config.OnDirect}
-	l.followers = followers.Loop[member]{Tails: &h.loader.tails, Driver: (*followerDriver)(l)}
+	l.followers = followers.Loop{Tails: &h.loader.tails, Driver: (*followerDriver)(l)}
 	l.sender.encode = func(dst []byte) []byte { return routes.AppendMessage(dst, l.sender.group, l.sender.message) }
 	return l
 }
@@ -158,9 +158,9 @@ func (l *eventLoop) shutdown() {
 
 // inOrder returns the loop's members in a list that stays as it is while they change. In a simulated run the order is always the same.
 func (l *eventLoop) inOrder() []*member {
-	all := make([]*member, l.members.Len())
+	all := make([]*member, scheduleOf(l).Len())
 	for i := range all {
-		all[i] = l.members.At(i)
+		all[i] = scheduleOf(l).At(i)
 	}
 	return all
 }
@@ -296,13 +296,13 @@ func (l *eventLoop) hold(size int) bool {
 	return true
 }
 
-func (m *member) sleepsEarly() bool { return m.loop.members.SleepsEarly(&m.place) }
+func (m *member) sleepsEarly() bool { return scheduleOf(m.loop).SleepsEarly(&m.place) }
 
 func (l *eventLoop) tickAwake() {
 	now := l.host.exec.Monotonic()
 	l.stalled = l.host.Health.DiskHangs()
 	early := int(liveness.EarlySleep / l.host.tick)
-	for _, m := range l.members.Ticking() {
+	for _, m := range scheduleOf(l).Ticking() {
 		l.resumeApplying(m)
 		if m.fenced != 0 {
 			continue

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -20,7 +21,8 @@ func TestHazard283_OnlyTheVolumeOfAVoterStopsTables(t *testing.T) {
 		false: {Voters: []consensus.Member{here}, Learners: []consensus.Member{tight}},
 	} {
 		m := &member{host: h}
-		if m.info.Store(&Info{Config: config}); m.host.Health.reserve.VoterLacksSpace(m.info.Load().Config) != votes {
+		atomics.Store(&m.info, &Info{Config: config})
+		if m.host.Health.reserve.VoterLacksSpace(m.published().Config) != votes {
 			t.Errorf("the member on the full volume votes: %v; tables stop: %v", votes, !votes)
 		}
 	}

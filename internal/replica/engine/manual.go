@@ -76,9 +76,9 @@ func (h *Host) CheckQueues() error {
 			return fmt.Errorf("group: %d bytes wait for event loop %d, which counted %d; the bound is %d", bytes, l.index, queued, maxQueuedBytes)
 		}
 		var members int64
-		for i := range l.members.Len() {
-			m := l.members.At(i)
-			if members += m.stay.bytes; !l.members.Holds(i, &m.place) {
+		for i := range scheduleOf(l).Len() {
+			m := scheduleOf(l).At(i)
+			if members += m.stay.bytes; !scheduleOf(l).Holds(i, &m.place) {
 				return fmt.Errorf("group %q: its member is out of place in the queue of event loop %d", m.spec.Name, l.index)
 			}
 		}

@@ -2,10 +2,10 @@ package engine
 
 import (
 	"fmt"
-	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
@@ -41,7 +41,7 @@ type member struct {
 	// Calls that wait.
 	queue     proposer
 	inflight  inflight.Queue
-	reads     reads.Rounds[member, evaluation]
+	reads     reads.Rounds
 	handover  handover.Handover
 	progress  *progress.Wait
 	checksums checksums
@@ -75,7 +75,7 @@ type member struct {
 	// Any goroutine may use these.
 	applier applier.Applier
 	disk    durable.Member
-	info    atomic.Pointer[Info]
+	info    atomics.Pointer[Info]
 	traffic traffic.Counter
 }
 
@@ -158,7 +158,7 @@ func (m *member) changed() {
 	}
 	m.host.Health.behind.Set(m.spec.Group, m.core.Behind(), m.host.Health.gone)
 	m.publish() // before the callers get their errors and look for the new leader
-	m.loop.passReceipts(m.spec.Group, m.info.Load().Leader)
+	m.loop.passReceipts(m.spec.Group, m.published().Leader)
 	if lost {
 		// The next leader may keep these entries or not: the outcome is unknown, and the session makes a retry safe.
 		m.inflight.FailAll(fmt.Errorf("group %q: %w", m.spec.Name, applier.ErrLeadershipLost))
@@ -223,3 +223,6 @@ func (m *member) releaseMemory() {
 	m.inflight.Shrink()
 	m.applier.Shrink()
 }
+
+// published returns what the member has last said about itself. Any goroutine may call it.
+func (m *member) published() *Info { return atomics.Load(&m.info) }

@@ -44,11 +44,12 @@ func (l *eventLoop) makeRoom() {
 	const sample, patience, stride = 8, 32, 1_000_003 // a prime, so that the hand reaches all members
 	h, tired := l.host, int64(0)                      // bytes of those that can be unloaded at the next tick
 	inVain := 0                                       // looks since the last one that found a member. After a start, none may be able to leave for a long time
-	for looks := min(l.members.Len(), 2*unloadsPerTick); looks > 0 && inVain < patience && h.memory.Excess() > tired*int64(len(h.loops)); looks-- {
+	looks := min(scheduleOf(l).Len(), 2*unloadsPerTick)
+	for ; looks > 0 && inVain < patience && h.memory.Excess() > tired*int64(len(h.loops)); looks-- {
 		var first *member
-		for range min(sample, l.members.Len()) {
-			l.hand = (l.hand + stride) % l.members.Len()
-			if m := l.members.At(l.hand); (first == nil || m.stay.leavesBefore(m, first)) && m.stay.mayLeaveEarly(m) {
+		for range min(sample, scheduleOf(l).Len()) {
+			l.hand = (l.hand + stride) % scheduleOf(l).Len()
+			if m := scheduleOf(l).At(l.hand); (first == nil || m.stay.leavesBefore(m, first)) && m.stay.mayLeaveEarly(m) {
 				first = m
 			}
 		}

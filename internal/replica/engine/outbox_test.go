@@ -227,7 +227,7 @@ func TestASleepingGroupWakesForItsTimer(t *testing.T) {
 	c.eventually("the group sleeps again", asleep)
 	m, wakes := c.host(c.leader(1)).member(1), false
 	if m.loop.callWait(func() {
-		first, _ := m.loop.members.First(duequeue.Never - 1)
+		first, _ := scheduleOf(m.loop).First(duequeue.Never - 1)
 		wakes = m.wakes() && first == m
 	}); !wakes {
 		t.Error("the group will not be woken for its last timer")

@@ -11,6 +11,14 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
+// A loopSchedule has the members of an event loop. It lacks the methods of the generic type, which every package that
+// can reach a Host would compile again.
+type loopSchedule liveness.Schedule[*member]
+
+func scheduleOf(l *eventLoop) *liveness.Schedule[*member] {
+	return (*liveness.Schedule[*member])(&l.members)
+}
+
 func (m *member) pace() liveness.Pace { return m.place.Pace() }
 func (m *member) onLoop() bool        { return m.pace() >= liveness.Halted }
 func (m *member) running() bool       { return m.pace() >= liveness.Ticking }
@@ -21,7 +29,7 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 	if was == next {
 		return
 	}
-	if l.members.Set(m, &m.place, next) {
+	if scheduleOf(l).Set(m, &m.place, next) {
 		l.writeCommit(m)
 		m.releaseMemory()
 	}
@@ -71,19 +79,19 @@ func (m *member) due() int64 {
 }
 
 // hasten makes sure that a member is visited no later than it is due.
-func (l *eventLoop) hasten(m *member) { l.members.VisitBy(&m.place, m.due()) }
+func (l *eventLoop) hasten(m *member) { scheduleOf(l).VisitBy(&m.place, m.due()) }
 
 // visitDue does for all members what is due. It runs at each tick.
 func (l *eventLoop) visitDue() {
 	l.wakes.Refill(wakesPerTick)
 	l.unloads.Refill(unloadsPerTick)
 	for {
-		m, due := l.members.First(l.now())
+		m, due := scheduleOf(l).First(l.now())
 		if !due {
 			break
 		}
 		if at := l.visit(m); m.onLoop() {
-			l.members.VisitAt(&m.place, max(at, l.now()+1))
+			scheduleOf(l).VisitAt(&m.place, max(at, l.now()+1))
 		}
 	}
 	l.makeRoom()
@@ -180,7 +188,7 @@ func (h *Health) suspect(silence time.Duration, concerned func(*member) bool) {
 			}
 			return
 		}
-		switch few, lost := l.members.Quiet() <= liveness.ManyAwake, concerned(m); {
+		switch few, lost := scheduleOf(l).Quiet() <= liveness.ManyAwake, concerned(m); {
 		case lost && !few && m.fenced == 0 && m.core.SleepAlone():
 			m.loseLeader()
 		case lost && silence == 0:

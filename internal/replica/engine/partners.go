@@ -40,7 +40,7 @@ func (p *peerNodes) count(m *member) {
 func (h *Health) updateMesh() {
 	var config *consensus.Configuration
 	if m := h.catalog(); m != nil {
-		config = m.info.Load().Config
+		config = m.published().Config
 	}
 	rules := h.fleetRules()
 	allowsFew := feature.FewLinks.In(rules) && !feature.CanRise(rules, h.config.Rules)

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
@@ -74,11 +75,11 @@ type loader struct {
 	clock       *Clock
 	health      *Health
 	directory   *Directory
-	loadWorkers *workers.Pool                 // load members that were unloaded
-	lastConfig  atomic.Pointer[decodedConfig] // see decodeConfig
+	loadWorkers *workers.Pool                  // load members that were unloaded
+	lastConfig  atomics.Pointer[decodedConfig] // see decodeConfig
 	loads       atomic.Int64
 	loadTime    atomic.Int64 // ns
-	tails       followers.Tails[member]
+	tails       followers.Tails
 	saver       saving.Saver
 	closeSaves  atomic.Bool // Close is taking snapshots, or is about to
 }
@@ -121,10 +122,10 @@ type Lifecycle struct {
 	loader        *loader
 	maintenance   *Maintenance
 	resting       resting.Node
-	orphans       []wal.Member                            // see DeleteOrphans
-	removed       []*member                               // members that were destroyed while one of their hooks ran; guarded by mu
-	mayLead       atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
-	startsAtOnce  int                                     // see turnOf
+	orphans       []wal.Member                             // see DeleteOrphans
+	removed       []*member                                // members that were destroyed while one of their hooks ran; guarded by mu
+	mayLead       atomics.Pointer[func(ident.NodeID) bool] // see SetMayLead
+	startsAtOnce  int                                      // see turnOf
 	startInterval time.Duration
 }
 

@@ -174,7 +174,7 @@ func (h *Calls) leading(g ident.GroupID) (*member, error) {
 	if m == nil {
 		return nil, h.refusalOf(g)
 	}
-	switch info := m.info.Load(); {
+	switch info := m.published(); {
 	case info.Failed != nil:
 		return nil, info.Failed
 	case info.Asleep && info.Leader == 0:

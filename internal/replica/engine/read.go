@@ -79,7 +79,7 @@ func (h *Calls) awaitGrant(ctx context.Context, g ident.GroupID, kind reads.Kind
 
 // Expired reports whether the lease of a grant has ended, or its member was replaced. If neither, Holds is true and need not be asked.
 func (h *Calls) Expired(g ReadGrant) bool {
-	return h.leaseOver(&g) || g.Member != nil && h.member(g.Member.spec.Group) != g.Member
+	return h.leaseOver(&g) || g.Member != nil && h.member(grantor(g).spec.Group) != grantor(g)
 }
 
 func (h *Calls) leaseOver(g *ReadGrant) bool {
@@ -92,7 +92,7 @@ func (h *Calls) Holds(ctx context.Context, g ReadGrant) bool {
 	if !h.Expired(g) {
 		return true
 	}
-	now, err := h.awaitGrant(ctx, g.Member.spec.Group, reads.Probe)
+	now, err := h.awaitGrant(ctx, grantor(g).spec.Group, reads.Probe)
 	return err == nil && now.Member == g.Member && now.Term == g.Term && !h.Expired(now)
 }
 
@@ -102,7 +102,7 @@ func (h *Calls) Holds(ctx context.Context, g ReadGrant) bool {
 func (h *Calls) QueryGranted(
 	ctx context.Context, g *ReadGrant, q typedef.Query,
 ) (result []byte, expired bool, err error) {
-	if result, err = queryOf(ctx, g.Member, q); errors.Is(err, applier.ErrUnloaded) {
+	if result, err = queryOf(ctx, grantor(*g), q); errors.Is(err, applier.ErrUnloaded) {
 		return nil, false, ErrLeaseOver
 	}
 	return result, h.leaseOver(g), handOverFor(err)

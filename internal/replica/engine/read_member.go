@@ -9,12 +9,15 @@ import (
 )
 
 // ReadGrant allows one linearizable query to be answered from the local state.
-type ReadGrant = reads.Grant[member]
+type ReadGrant = reads.Grant
+
+// grantor returns the member that gave a grant, or nil.
+func grantor(g ReadGrant) *member { return asMember(g.Member) }
 
 // reader is a member as its reads.Rounds see it.
 type reader member
 
-func (r *reader) Grantor() *member               { return (*member)(r) }
+func (r *reader) Grantor() any                   { return (*member)(r) }
 func (r *reader) Name() string                   { return r.spec.Name }
 func (r *reader) IsCatalog() bool                { return r.spec.Group.IsCatalog() }
 func (r *reader) Core() reads.Core               { return r.core }
@@ -42,7 +45,7 @@ func (m *member) grantAtOnce(kind reads.Kind) (ReadGrant, bool) {
 		return ReadGrant{}, false
 	}
 	now := m.host.exec.Monotonic()
-	if now >= s.Lapses || m.info.Load().Fenced != 0 || m.applier.Ledger().ReadsWait {
+	if now >= s.Lapses || m.published().Fenced != 0 || m.applier.Ledger().ReadsWait {
 		return ReadGrant{}, false
 	}
 	m.traffic.Add(now, 0, 1)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -30,7 +31,8 @@ const parallelLoads = 8
 func (h *shared) find(g ident.GroupID) (*member, *residency.Unloaded) {
 	v := h.members.View()
 	defer v.Close()
-	return v.Find(g)
+	m, u := v.Find(g)
+	return asMember(m), u
 }
 
 // load calls then when this node's member of a group is loaded. If serve is true, and the process of the group's leader is gone, the
@@ -42,7 +44,7 @@ func (h *loader) load(g ident.GroupID, serve bool, bytes int, then func(error)) 
 
 func (h *loader) await(g ident.GroupID, w residency.Waiter) {
 	serve, bytes, then := w.Serve, w.Bytes, w.Then
-	found, begin, err := h.members.Await(g, w, func(f residency.Found[member]) error {
+	found, begin, err := h.members.Await(g, w, func(f residency.Found) error {
 		switch {
 		case h.closed.Load():
 			return ErrStopped
@@ -61,7 +63,7 @@ func (h *loader) await(g ident.GroupID, w residency.Waiter) {
 		}
 		return nil
 	})
-	switch m, u := found.Member, found.Stays; {
+	switch m, u := asMember(found.Member), found.Stays; {
 	case begin:
 		h.loadWorkers.Push(func() { h.reload(g, u) })
 	case err != nil || m != nil && !serve:
@@ -160,7 +162,7 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 	}
 	began := h.exec.Monotonic()
 	m, small, err := h.reopen(g, u)
-	info := m.info.Load()
+	info := m.published()
 	if err == nil {
 		if info.Role == consensus.Leader && u.Size > durable.LongSnapshot && h.members.Called(g) {
 			h.loadOthers(&m.spec, m.core, u)
@@ -201,7 +203,7 @@ func (h *loader) reopen(g ident.GroupID, u *residency.Unloaded) (m *member, smal
 	m = h.newMember(r)
 	info := h.directory.infoOf(g, u)
 	info.Unloaded = false
-	m.info.Store(&info)
+	atomics.Store(&m.info, &info)
 	if err == nil {
 		if u.Size <= durable.LongSnapshot {
 			small = m.disk.OpenSmall()

@@ -28,7 +28,7 @@ func (l *eventLoop) trimToRoom(m *member, msg *consensus.Message) bool {
 		if l.batch != nil {
 			batched = l.batch.Size()
 		}
-		return r.Trim(msg, &m.spec, m.info.Load().Config, m.core, batched)
+		return r.Trim(msg, &m.spec, m.published().Config, m.core, batched)
 	}
 	return true
 }

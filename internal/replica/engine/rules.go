@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -67,7 +68,7 @@ func (h *Versions) AwaitsHeartbeats() (awaits bool) {
 // KnowsImplicitSessions reports whether all nodes know implicit sessions, and whether Now is good enough to count their commands.
 func (h *Versions) KnowsImplicitSessions() bool {
 	catalog := h.catalog()
-	alone := catalog != nil && catalog.info.Load().OnlyVoter
+	alone := catalog != nil && atomics.Load(&catalog.info).OnlyVoter
 	return h.FleetHas(feature.ImplicitSessions) && (h.clock.agreed.Certain() || alone)
 }
 

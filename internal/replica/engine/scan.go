@@ -21,13 +21,13 @@ func (h *Calls) Moment(ctx context.Context, g ident.GroupID, want applier.Wanted
 		if err != nil {
 			return nil, err
 		}
-		want.Members = (*tableMembers)(grant.Member)
-		moment, err := grant.Member.applier.Snapshots.Moment(ctx, want)
+		want.Members = (*tableMembers)(grantor(grant))
+		moment, err := grantor(grant).applier.Snapshots.Moment(ctx, want)
 		if errors.Is(err, applier.ErrUnloaded) {
 			continue
 		}
 		if slept && (err != nil || !moment.Checking) {
-			grant.Member.sleepAgain(unloadAt, sleepAgainTicks)
+			grantor(grant).sleepAgain(unloadAt, sleepAgainTicks)
 		}
 		return moment, err
 	}
@@ -36,7 +36,7 @@ func (h *Calls) Moment(ctx context.Context, g ident.GroupID, want applier.Wanted
 // sleepsUntil reports whether a member sleeps, and the monotonic time at which it will be unloaded. That is now if it is unloaded already.
 func (h *Calls) sleepsUntil(ctx context.Context, g ident.GroupID) (unloadAt int64, sleeps bool) {
 	m := h.member(g)
-	if m == nil || !m.info.Load().Asleep {
+	if m == nil || !m.published().Asleep {
 		return h.exec.Monotonic(), m == nil
 	}
 	unloadAt, err := ask(ctx, m.loop, func() (int64, error) { return m.stay.unloadAt, nil })

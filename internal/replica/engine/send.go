@@ -52,7 +52,7 @@ func (h *Host) Obsolete(b []byte) bool {
 	if m == nil {
 		return false
 	}
-	info := m.info.Load()
+	info := m.published()
 	if info.Role == consensus.Leader { // the common case needs no decoding
 		return false
 	}
@@ -83,7 +83,7 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 		}
 		g := ident.GroupID(binary.LittleEndian.Uint64(b))
 		i := h.loopOf(g).index // without a look at the member, which is not in the cache
-		if m := v.Member(g); m != nil {
+		if m := asMember(v.Member(g)); m != nil {
 			perLoop[i] = append(perLoop[i], inMessage{m, from, b[messageHeader:], memory})
 		} else if v.Follows(g) {
 			perLoop[i] = append(perLoop[i], inMessage{nil, from, b, memory})

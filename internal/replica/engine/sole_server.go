@@ -29,8 +29,8 @@ func (h *Reports) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 		m, u := h.find(hosted.Group)
 		var typeName string
 		var voters []consensus.Member
-		if m != nil && m.info.Load().Config != nil {
-			typeName, voters = m.spec.Type, m.info.Load().Config.Voters
+		if m != nil && m.published().Config != nil {
+			typeName, voters = m.spec.Type, m.published().Config.Voters
 		} else if u != nil {
 			typeName, voters = u.Common.Type, u.AppendVoters(nil)
 		}

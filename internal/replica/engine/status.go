@@ -27,12 +27,13 @@ type Info = roster.Info
 // Info returns what this node's member of a group last published. It waits for nothing.
 func (h *Directory) Info(g ident.GroupID) (Info, bool) {
 	v := h.members.View()
-	m, u := v.Find(g)
+	found, u := v.Find(g)
+	m := asMember(found)
 	stopped := v.Stopped(g)
 	v.Close()
 	switch {
 	case m != nil:
-		return *m.info.Load(), true
+		return *m.published(), true
 	case u != nil:
 		return h.infoOf(g, u), true
 	case stopped != nil:
@@ -77,7 +78,7 @@ func (h *Directory) NotableIf(keep func(*Info) bool) []Info {
 func (h *Directory) infosIf(unloaded func(*residency.Common) bool, keep func(*Info) bool) (out []Info) {
 	v := h.members.View()
 	groups := make([]ident.GroupID, 0, v.Counts().InMemory)
-	for _, m := range v.Loaded() {
+	for _, m := range residency.Loaded[*member](v) {
 		groups = append(groups, m.spec.Group)
 	}
 	for g := range v.AllStopped() {
@@ -112,7 +113,7 @@ type Hosted struct {
 // Hosted lists all members in no order. It is much quicker than Infos.
 func (h *Directory) Hosted() []Hosted {
 	v := h.members.View()
-	loaded, all := v.Loaded(), make([]Hosted, 0, v.Counts().InMemory+v.Counts().Unloaded)
+	loaded, all := residency.Loaded[*member](v), make([]Hosted, 0, v.Counts().InMemory+v.Counts().Unloaded)
 	v.EachUnloaded(func(g ident.GroupID, _ *residency.Numbers, c *residency.Common) {
 		all = append(all, Hosted{Group: g, Member: c.Member})
 	})
@@ -121,7 +122,7 @@ func (h *Directory) Hosted() []Hosted {
 	}
 	v.Close()
 	for _, m := range loaded {
-		info := m.info.Load()
+		info := m.published()
 		all = append(all, Hosted{info.Group, info.Member, info.Fenced != 0})
 	}
 	return all
@@ -189,7 +190,10 @@ func (h *Directory) Status(ctx context.Context, g ident.GroupID) (Status, error)
 		if m.applier.Unloaded() {
 			return Status{}, applier.ErrUnloaded
 		}
-		s := Status{Info: *m.info.Load(), SnapshotSize: m.applier.Snapshots.StoredBytes(), Load: m.measured(m.host.exec.Monotonic())}
+		s := Status{
+			Info: *m.published(), SnapshotSize: m.applier.Snapshots.StoredBytes(),
+			Load: m.measured(m.host.exec.Monotonic()),
+		}
 		if m.onLoop() && m.core != nil { // else it is still being loaded
 			s.Core = m.core.Status()
 		}
@@ -280,7 +284,7 @@ func (h *Reports) Busiest(order traffic.LoadOrder, limit int, listed func(ident.
 	var led []traffic.GroupLoad
 	rows := h.disk.AllRowBytes()
 	v := h.members.View()
-	loaded := v.Loaded()
+	loaded := residency.Loaded[*member](v)
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
 		if c.Serves() {
 			size := n.Size + rows[store.Key{Group: g, Member: c.Member}]
@@ -291,7 +295,7 @@ func (h *Reports) Busiest(order traffic.LoadOrder, limit int, listed func(ident.
 	slices.SortFunc(loaded, func(a, b *member) int { return cmp.Compare(a.spec.Group, b.spec.Group) }) // the sum of the rates depends on the order
 	now := h.exec.Monotonic()
 	for _, m := range loaded {
-		if info := m.info.Load(); info.Role == consensus.Leader && !info.Ended() && !info.Group.IsCatalog() {
+		if info := m.published(); info.Role == consensus.Leader && !info.Ended() && !info.Group.IsCatalog() {
 			led = append(led, traffic.GroupLoad{Group: info.Group, Load: m.measured(now)})
 		}
 	}
@@ -313,7 +317,7 @@ func (h *Reports) LoadsOf(groups []ident.GroupID) (led []traffic.GroupLoad) {
 			led = append(led, traffic.GroupLoad{
 				Group: g, Load: traffic.Load{Bytes: u.Size + h.disk.RowBytes(g, u.Common.Member), Timers: int64(u.Timers)},
 			})
-		case m != nil && m.info.Load().Role == consensus.Leader:
+		case m != nil && m.published().Role == consensus.Leader:
 			led = append(led, traffic.GroupLoad{Group: g, Load: m.measured(now)})
 		}
 	}

@@ -53,7 +53,7 @@ func (h *Reports) TableFindings() (all []trouble.Finding) {
 	}
 	before := h.clock.Now().Add(-consumerBehindAfter).UnixNano()
 	h.readTables(awake, 200*time.Millisecond, func(m *member, s *rsm.State) {
-		if !m.info.Load().Asleep { // else this could replace what ExamineAsleep has just found
+		if !m.published().Asleep { // else this could replace what ExamineAsleep has just found
 			m.applier.ExamineTables(s, before)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
@@ -15,7 +16,7 @@ import (
 const maxTransfers = 100
 
 // SetMayLead tells the host which nodes the fleet lets lead. A slow node hands its leaderships only to those. f must not block.
-func (h *Lifecycle) SetMayLead(f func(ident.NodeID) bool) { h.mayLead.Store(&f) }
+func (h *Lifecycle) SetMayLead(f func(ident.NodeID) bool) { atomics.Store(&h.mayLead, &f) }
 
 // stepBack transfers leaderships to other nodes while this one has a full disk or is slow.
 func (h *Lifecycle) stepBack() {
@@ -58,7 +59,7 @@ func (h *Lifecycle) successors(full bool) map[ident.NodeID]bool {
 			able[n] = true
 		}
 	})
-	if mayLead := h.mayLead.Load(); !full && mayLead != nil {
+	if mayLead := atomics.Load(&h.mayLead); !full && mayLead != nil {
 		maps.DeleteFunc(able, func(n ident.NodeID, _ bool) bool { return !(*mayLead)(n) })
 	}
 	return able

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
@@ -75,7 +76,7 @@ func (h *loader) loadStopped(g ident.GroupID) {
 	r, _ := h.directory.stoppedRecord(g, s) // it can be destroyed even if its record is damaged
 	r.Differs = new(damage.SetBackMark)
 	m := h.newMember(r)
-	m.info.Store(new(stoppedInfo(g, s)))
+	atomics.Store(&m.info, new(stoppedInfo(g, s)))
 	m.loop.callWait(func() {
 		if h.members.ReplaceStopped(g, s, m) {
 			m.begin(false, damage.ErrSetBack)

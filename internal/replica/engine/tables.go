@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
@@ -38,12 +39,14 @@ func (t *tableMembers) Withholds(s appversion.Stored) error {
 func (t *tableMembers) ShortOfMemory() bool {
 	h := &t.host.Health
 	short := func(node ident.NodeID) bool { p := h.peers.Of(node); return !p.Down && p.Short }
-	return h.peers.AnyShort(h.exec.Monotonic) && slices.ContainsFunc(routes.Others(t.info.Load().Config, h.node), short) || h.memory.Short()
+	return h.peers.AnyShort(h.exec.Monotonic) &&
+		slices.ContainsFunc(routes.Others(atomics.Load(&t.info).Config, h.node), short) || h.memory.Short()
 }
 
 func (t *tableMembers) ShortOfSpace() bool {
 	m, rows := (*member)(t), t.host.disk.Rows
-	return rows.Tight() && m.disk.RowBytes() > 0 || m.host.Health.reserve.VoterLacksSpace(m.info.Load().Config) && rows.StopsForOthers(m.disk.RowBytes())
+	return rows.Tight() && m.disk.RowBytes() > 0 ||
+		m.host.Health.reserve.VoterLacksSpace(m.published().Config) && rows.StopsForOthers(m.disk.RowBytes())
 }
 
 // outgrowsNode reports whether tables alone make the node short of memory. If their member left early, each call would load it again, and let them grow.
@@ -70,7 +73,7 @@ func (m *member) asLeader(s *rsm.State, rules uint8) trial.Leader {
 
 // tablesLackDisk reports whether upkeep would use up the reserve that is for commands which free space.
 func (m *member) tablesLackDisk() bool {
-	return m.applier.DeclaresTables() && (m.host.wal.Full() || m.host.Health.reserve.IsNeeded(m.info.Load().Config))
+	return m.applier.DeclaresTables() && (m.host.wal.Full() || m.host.Health.reserve.IsNeeded(m.published().Config))
 }
 
 // Used proposes an entry if the tables need one now. What is due later counts as a timer.

@@ -76,7 +76,7 @@ func (h *Calls) admitTrial(t typedef.Trial) typedef.Trial {
 }
 
 func (r *trialRun) granted(grant ReadGrant, err error) {
-	m := grant.Member
+	m := grantor(grant)
 	if err == nil {
 		err = m.applier.Busy()
 	}
@@ -141,7 +141,7 @@ func (r *trialRun) report(grant *ReadGrant, began int64) {
 	if r.trace == nil && !r.calls.Timing().Slow(time.Duration(now-r.received)) {
 		return
 	}
-	a, waits := &grant.Member.applier, &grant.Waits
+	a, waits := &grantor(*grant).applier, &grant.Waits
 	c := a.Describe(timing.Trial, r.trial.Operation())
 	c.Rows = applier.RowsOf(r.used)
 	c.Add(timing.Queue, waits.Early)

@@ -27,7 +27,7 @@ func (h *Directory) MayElect(g ident.GroupID) bool {
 	if u != nil {
 		return h.health.tally(u).Quorum()
 	}
-	return m == nil || m.info.Load().Config == nil || !h.health.peers.LacksQuorum(m.info.Load().Config)
+	return m == nil || m.published().Config == nil || !h.health.peers.LacksQuorum(m.published().Config)
 }
 
 // tally counts the voters of an unloaded member's group.
@@ -149,7 +149,7 @@ func (l *eventLoop) unload(m *member) {
 
 // leave replaces a member that has stopped by what stays of it. deferred may be nil. With tail, it leaves without a snapshot, see Tails.LeaderKeepsTail.
 func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residency.Deferred, tail bool) {
-	h, a, info := l.host, &m.applier, m.info.Load()
+	h, a, info := l.host, &m.applier, m.published()
 	if m.stay.early.Load() {
 		h.memory.LeftEarly()
 	}

@@ -167,10 +167,10 @@ func TestManyMembersAreUnloadedTogether(t *testing.T) {
 	timed := h.member(2)
 	timed.loop.callWait(func() {
 		for _, m := range timed.loop.inOrder() {
-			m.loop.members.VisitAt(&m.place, 1)
+			scheduleOf(m.loop).VisitAt(&m.place, 1)
 		}
 		timed.changeState(overdue)
-		timed.loop.members.VisitAt(&timed.place, 2) // after all others
+		scheduleOf(timed.loop).VisitAt(&timed.place, 2) // after all others
 		timed.loop.visitDue()
 		if timed.core.Asleep() {
 			t.Error("a timer waits until others are unloaded")

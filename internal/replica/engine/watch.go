@@ -21,7 +21,7 @@ func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, left fun
 				done(watch.Answer{}, err)
 				return
 			}
-			grant.Member.startPoll(query, watch.Known{Index: grant.Index}, left, done)
+			grantor(grant).startPoll(query, watch.Known{Index: grant.Index}, left, done)
 		})
 		return
 	}

@@ -111,7 +111,7 @@ func TestWatchersLetAGroupSleep(t *testing.T) {
 	c.add(g1, "sum", config, 1, 2, 3)
 	c.eventually("node 1 leads", func() bool {
 		m, err := c.host(1).loader.onMember(g1, func(m *member) { m.core.Campaign(); m.loop.touch(m) })
-		return err == nil && m.info.Load().Role == consensus.Leader
+		return err == nil && m.published().Role == consensus.Leader
 	})
 	c.command(g1, Proposal{Body: number(1)})
 	first := <-c.poll(watch.Known{})

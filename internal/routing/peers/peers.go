@@ -4,10 +4,10 @@ package peers
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
@@ -33,7 +33,7 @@ type Peers struct {
 	started   chan struct{} // closed by Start
 	mu        sync.Mutex
 	listed    map[ident.NodeID]entry
-	refused   atomic.Pointer[refusals] // written under mu; nil until a process is refused
+	refused   atomics.Pointer[refusals] // written under mu; nil until a process is refused
 }
 
 // entry says since when gossip should hear a node of the catalog. That is measured with this node's own clock, since

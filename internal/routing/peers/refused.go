@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -69,13 +70,13 @@ func (p *Peers) Refuse(old TooOld) bool {
 		return false
 	}
 	all := make(refusals)
-	if before := p.refused.Load(); before != nil {
+	if before := atomics.Load(&p.refused); before != nil {
 		maps.Copy(all, *before)
 	}
 	maps.DeleteFunc(all, func(_ process, other *TooOld) bool { return other.Node == old.Node && !p.stillRuns(other) })
 	old.Since = p.Exec.Now()
 	all[process{old.Node, old.Boot}] = &old
-	p.refused.Store(&all)
+	atomics.Store(&p.refused, &all)
 	p.Changes.Raise()
 	return true
 }
@@ -89,7 +90,7 @@ func (p *Peers) Refusal(node ident.NodeID, boot uint64) error {
 }
 
 func (p *Peers) tooOld(node ident.NodeID, boot uint64) *TooOld {
-	if all := p.refused.Load(); all != nil {
+	if all := atomics.Load(&p.refused); all != nil {
 		return (*all)[process{node, boot}]
 	}
 	return nil
@@ -97,7 +98,7 @@ func (p *Peers) tooOld(node ident.NodeID, boot uint64) *TooOld {
 
 // Refused returns the refused processes that still run, ordered by name.
 func (p *Peers) Refused() (running []*TooOld) {
-	if all := p.refused.Load(); all != nil {
+	if all := atomics.Load(&p.refused); all != nil {
 		for _, old := range *all {
 			if p.stillRuns(old) {
 				running = append(running, old)
@@ -120,7 +121,7 @@ func (p *Peers) Runs(node ident.NodeID) bool { return p.Hears(node) || p.IsRefus
 
 // IsRefused reports whether a refused process of the node still runs.
 func (p *Peers) IsRefused(node ident.NodeID) bool {
-	return p.refused.Load() != nil && slices.ContainsFunc(p.Processes(node), func(m gossip.Member) bool {
+	return atomics.Load(&p.refused) != nil && slices.ContainsFunc(p.Processes(node), func(m gossip.Member) bool {
 		return m.Alive && p.tooOld(node, m.Boot) != nil
 	})
 }
@@ -140,7 +141,7 @@ func (g withoutRefused) Member(node ident.NodeID) (gossip.Member, bool) {
 
 func (g withoutRefused) Members() []gossip.Member {
 	all := g.Gossip.Members()
-	if g.peers.refused.Load() != nil {
+	if atomics.Load(&g.peers.refused) != nil {
 		all = slices.Clone(all)
 		for i := range all {
 			g.hide(&all[i])

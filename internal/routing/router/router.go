@@ -18,6 +18,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -83,7 +84,7 @@ type Router struct {
 
 	sessions      sessions
 	receipts      receipt.Outbox
-	fresh         sync.Map // ident.GroupID → freshness
+	fresh         atomics.Map // ident.GroupID → freshness
 	subscriptions subscriptions
 	awaited       awaitedGroups
 	catchUps      catchUps

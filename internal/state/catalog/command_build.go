@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/placement"
@@ -89,11 +90,11 @@ func knownTypes(b *appversion.Build) placement.KnownTypes {
 }
 
 // Builds returns the builds that the nodes have published. It takes no lock.
-func (m *Machine) Builds() *appversion.Fleet { return m.builds.Load() }
+func (m *Machine) Builds() *appversion.Fleet { return atomics.Load(&m.builds) }
 
 // Builds returns the builds in this node's copy, nil if it has none. It takes no lock.
 func (l *Local) Builds() *appversion.Fleet {
-	if m := l.machine.Load(); m != nil {
+	if m := atomics.Load(&l.machine); m != nil {
 		return m.Builds()
 	}
 	return nil
@@ -106,7 +107,7 @@ func (m *Machine) buildsChanged() {
 			nodes[id] = appversion.Published{Build: n.Build, Name: n.Name, Boot: n.Boot, Since: n.BuildSince}
 		}
 	}
-	m.builds.Store(appversion.NewFleet(nodes))
+	atomics.Store(&m.builds, appversion.NewFleet(nodes))
 }
 
 func buildFields(c *coder, b **appversion.Build) {

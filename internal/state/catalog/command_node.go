@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
@@ -289,8 +290,8 @@ func (f *ForgetNode) apply(m *Machine, at moment) (func(*coder), error) {
 // dropNode removes a node that was forgotten.
 func (m *Machine) dropNode(id ident.NodeID) {
 	delete(m.nodes, id)
-	m.head.Store(nil)
-	m.names.Store(nil)
+	atomics.Store(&m.head, nil)
+	atomics.Store(m.names, nil)
 	m.buildsChanged()
 	m.ring.node(id)
 	m.dropLost()

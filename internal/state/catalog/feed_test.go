@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -71,10 +72,10 @@ func TestHazard431_AViewFollowsTheTable(t *testing.T) {
 			}
 			m.AppliedUpTo(m.index + 1)
 			err = errors.Join(err, l.Advance(feedOf(m)))
-			if got, want := ownPart(l.machine.Load(), node), ownPart(m, node); err != nil || !bytes.Equal(got, want) {
+			if got, want := ownPart(atomics.Load(&l.machine), node), ownPart(m, node); err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("the view has\n%q, want\n%q: %v", got, want, err)
 			}
-			for g := range l.machine.Load().EachGroup() {
+			for g := range atomics.Load(&l.machine).EachGroup() {
 				if !g.concerns(node) {
 					t.Fatalf("the view has group %q of other nodes", g.Name)
 				}
@@ -167,7 +168,7 @@ func TestHazard431_ASubscriberThatMissesChangesStartsOver(t *testing.T) {
 	f := newFixture(t, 4)
 	l := subscribed(t, f.m, 4)
 	f.m.ring = newRing(2)
-	wait := Wait{From: l.machine.Load().cursor()}
+	wait := Wait{From: atomics.Load(&l.machine).cursor()}
 	for _, name := range []string{"a", "b", "c"} {
 		f.add(name, 1, 2, 3)
 		if wait.Over(f.m) {
@@ -265,9 +266,9 @@ func FuzzFeed(f *testing.F) {
 		_, _ = ReadExcerpt(b)
 		_ = new(Local).OpenStored(1, b)
 		l := subscribed(t, newFixture(t, 3).m, 1)
-		before := ownPart(l.machine.Load(), 1)
+		before := ownPart(atomics.Load(&l.machine), 1)
 		err := l.Advance(func(Cursor) ([]byte, error) { return b, nil })
-		if err != nil && !bytes.Equal(ownPart(l.machine.Load(), 1), before) {
+		if err != nil && !bytes.Equal(ownPart(atomics.Load(&l.machine), 1), before) {
 			t.Errorf("a refused update has changed the view: %v", err)
 		}
 	})

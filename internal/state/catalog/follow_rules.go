@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // A FollowRule says whether the groups of a type, with a prefix, or with both are led near their callers. Each rule is one of the settings.
@@ -55,7 +56,7 @@ func (rules FollowRules) For(name, typeName string) (FollowRule, bool) {
 
 // FollowRules returns the rules, which the caller must not change. It takes no lock.
 func (m *Machine) FollowRules() FollowRules {
-	if rules := m.follow.Load(); rules != nil {
+	if rules := atomics.Load(&m.follow); rules != nil {
 		return *rules
 	}
 	return nil
@@ -73,7 +74,7 @@ func (m *Machine) publishFollowRules() {
 	slices.SortFunc(rules, func(a, b FollowRule) int {
 		return cmp.Or(cmp.Compare(len(b.Prefix), len(a.Prefix)), cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(b.Type, a.Type))
 	})
-	m.follow.Store(&rules)
+	atomics.Store(&m.follow, &rules)
 }
 
 // Selection describes the groups of the rule for people.

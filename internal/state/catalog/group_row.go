@@ -5,8 +5,8 @@ import (
 	"hash/maphash"
 	"slices"
 	"strings"
-	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
@@ -170,7 +170,7 @@ type rowReader struct {
 }
 
 // knownMemberships is a cache. A small fleet has few different memberships, so its reads seldom decode one.
-type knownMemberships [1 << 11]atomic.Pointer[decodedMembership]
+type knownMemberships [1 << 11]atomics.Pointer[decodedMembership]
 
 // A decodedMembership has all parts of the usual membership in one allocation.
 type decodedMembership struct {
@@ -191,13 +191,13 @@ func (s rowReader) read(g *Group, name string, row rowContent) bool {
 	}
 	encoded := row.Value[:len(row.Value)-len(r.Rest)]
 	place := &s.known[maphash.Bytes(hashSeed, encoded)%uint64(len(s.known))]
-	m := place.Load()
+	m := atomics.Load(place)
 	if m == nil || m.encoded != string(encoded) {
 		m = &decodedMembership{encoded: string(encoded)}
 		if !s.readMembership(m, nodes, membership) {
 			return false
 		}
-		place.Store(m)
+		atomics.Store(place, m)
 	}
 	*g = Group{ID: row.ID, Name: name, ConfiguredIndex: 1, Spec: row.Shared.spec, Membership: &m.Membership, Rare: usual}
 	readOwn(&r, g, row.Shared.recovered)

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"io"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // The head is all of the state except the table of groups. It is encoded as a snapshot without groups, and without
@@ -36,12 +38,12 @@ func changesOnlyTable(c Command) bool {
 
 // encodeHead needs the lock for reading.
 func (m *Machine) encodeHead() *encodedHead {
-	h := m.head.Load()
+	h := atomics.Load(&m.head)
 	if h == nil {
 		var b bytes.Buffer
 		_ = m.headImage().write(&b) // writing to memory does not fail
 		h = headOf(b.Bytes())
-		m.head.Store(h)
+		atomics.Store(&m.head, h)
 	}
 	return h
 }
@@ -67,7 +69,7 @@ func (m *Machine) headImage() *image {
 func (m *Machine) replaceHead(img *image, encoded *encodedHead) {
 	before := m.nodes
 	m.takeHead(img)
-	m.head.Store(encoded)
+	atomics.Store(&m.head, encoded)
 	for id, n := range m.nodes {
 		if !n.equal(before[id]) {
 			m.ring.node(id)
@@ -93,7 +95,7 @@ func (n *Node) equal(other *Node) bool {
 // WriteHead writes a snapshot that has no groups, for a recovery after all copies of the table were lost. Its
 // RecoverCatalog must have a position with index 0. The node must have a view.
 func (l *Local) WriteHead(w io.Writer) error {
-	m := l.machine.Load()
+	m := atomics.Load(&l.machine)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	img := m.headImage()

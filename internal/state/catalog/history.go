@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/data/history"
@@ -175,7 +176,7 @@ func (m *Machine) putHistory(h *History, at moment) {
 	}
 	all[h.Type] = h
 	m.histories, m.hasLives = all, true
-	m.published.Store(&all)
+	atomics.Store(&m.published, &all)
 }
 
 // noteLoss is called when a group loses its name in another way than by ending.
@@ -255,7 +256,7 @@ func (n *Node) mayHoldReplicas() bool {
 
 // History returns that of a type, or nil. It takes no lock.
 func (m *Machine) History(typeName string) *History {
-	if all := m.published.Load(); all != nil {
+	if all := atomics.Load(&m.published); all != nil {
 		return (*all)[typeName]
 	}
 	return nil
@@ -290,7 +291,7 @@ func (m *Machine) HistoryPolicies(now time.Time) []view.HistoryPolicy {
 
 // HistoryPolicy returns the policy of a type in this node's copy, nil if that has none. It takes no lock.
 func (l *Local) HistoryPolicy(typeName string) *history.Policy {
-	if m := l.machine.Load(); m != nil {
+	if m := atomics.Load(&l.machine); m != nil {
 		if h := m.History(typeName); h != nil {
 			return new(h.Policy())
 		}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
@@ -46,13 +47,13 @@ type indexView struct {
 
 // viewIndexes brings the view up to date. It returns nil if this node has no copy.
 func (l *Local) viewIndexes() *indexView {
-	m := l.machine.Load()
+	m := atomics.Load(&l.machine)
 	if m == nil {
 		return nil
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	v, last := &indexView{machine: m, next: ident.GroupID(m.nextGroup)}, l.indexes.Load()
+	v, last := &indexView{machine: m, next: ident.GroupID(m.nextGroup)}, atomics.Load(&l.indexes)
 	if m.OnlyHead() { // it was stored before any of the replicas here began
 		v.next = math.MaxUint64
 	}
@@ -61,7 +62,7 @@ func (l *Local) viewIndexes() *indexView {
 	} else {
 		v.settings, v.records = maps.Clone(m.settings), globalindex.ReadRecords(m.id(), m.settings)
 	}
-	l.indexes.Store(v) // under the lock, so no older view can replace it
+	atomics.Store(&l.indexes, v) // under the lock, so no older view can replace it
 	return v
 }
 
@@ -75,7 +76,7 @@ func (l *Local) Indexes() *globalindex.Records {
 
 // RecentIndexes is Indexes without a lock. It may lack the changes of the entry that is being applied.
 func (l *Local) RecentIndexes() *globalindex.Records {
-	if v := l.indexes.Load(); v != nil && v.machine == l.machine.Load() {
+	if v := atomics.Load(&l.indexes); v != nil && v.machine == atomics.Load(&l.machine) {
 		return v.records
 	}
 	return l.Indexes()
@@ -83,8 +84,8 @@ func (l *Local) RecentIndexes() *globalindex.Records {
 
 // IndexPolicy returns what an object must follow. It is nil if the copy is older than the group, because it may then lack an index that the group began with.
 func (l *Local) IndexPolicy(typeName string, g ident.GroupID) *globalindex.Policy {
-	v := l.indexes.Load()
-	if v == nil || v.machine != l.machine.Load() || g >= v.next {
+	v := atomics.Load(&l.indexes)
+	if v == nil || v.machine != atomics.Load(&l.machine) || g >= v.next {
 		v = l.viewIndexes()
 	}
 	if v == nil || g >= v.next {

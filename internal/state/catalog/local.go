@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 )
@@ -24,15 +25,15 @@ var GroupConfig = group.Config{SleepAfter: -1, MaxCommandBytes: 8 << 20, Snapsho
 // Local is what this node has of the catalog: a holder's copy, or a subscriber's view. The zero value has
 // neither. It is the group's type: register it with the engine.
 type Local struct {
-	machine  atomic.Pointer[Machine]
+	machine  atomics.Pointer[Machine]
 	followed atomic.Uint64
-	next     atomic.Pointer[Machine] // a complete copy of a catalog that this node does not follow yet
-	indexes  atomic.Pointer[indexView]
+	next     atomics.Pointer[Machine] // a complete copy of a catalog that this node does not follow yet
+	indexes  atomics.Pointer[indexView]
 
-	copy       atomic.Pointer[Machine] // of this node's member, also while machine is a subscriber's view
-	standing   atomic.Pointer[Standing]
-	registered atomic.Pointer[[]ident.NodeID] // the last result of BeyondMembers
-	switching  sync.Mutex                     // held to replace machine, and to advance a view
+	copy       atomics.Pointer[Machine] // of this node's member, also while machine is a subscriber's view
+	standing   atomics.Pointer[Standing]
+	registered atomics.Pointer[[]ident.NodeID] // the last result of BeyondMembers
+	switching  sync.Mutex                      // held to replace machine, and to advance a view
 	// Changes is raised when the copy changes, or when the node gets one.
 	Changes scheduler.Signal
 }
@@ -44,7 +45,7 @@ func (l *Local) Group() ident.GroupID { return max(ident.GroupID(l.followed.Load
 // Follow makes this node follow the catalog that replaced the one before.
 func (l *Local) Follow(id ident.GroupID) {
 	l.followed.Store(uint64(id))
-	if next := l.next.Load(); next != nil && next.ID() == id {
+	if next := atomics.Load(&l.next); next != nil && next.ID() == id {
 		l.publish(next)
 	}
 	l.Changes.Raise()
@@ -63,13 +64,13 @@ func (l *Local) Current() *Machine {
 func (l *Local) publish(m *Machine) {
 	l.switching.Lock()
 	defer l.switching.Unlock()
-	old := l.machine.Load()
+	old := atomics.Load(&l.machine)
 	if old != nil && old.ID() > m.ID() {
 		return
 	}
-	l.copy.Store(m)
+	atomics.Store(&l.copy, m)
 	if old == nil || !old.Partial() || old.ID() < m.ID() {
-		l.machine.Store(m)
+		atomics.Store(&l.machine, m)
 	}
 }
 
@@ -77,9 +78,9 @@ func (l *Local) publish(m *Machine) {
 func (l *Local) Drop(id ident.GroupID) {
 	l.switching.Lock()
 	defer l.switching.Unlock()
-	for _, place := range [...]*atomic.Pointer[Machine]{&l.machine, &l.copy, &l.next} {
-		if old := place.Load(); old != nil && !old.Partial() && old.ID() <= id {
-			place.CompareAndSwap(old, nil)
+	for _, place := range [...]*atomics.Pointer[Machine]{&l.machine, &l.copy, &l.next} {
+		if old := atomics.Load(place); old != nil && !old.Partial() && old.ID() <= id {
+			atomics.CompareAndSwap(place, old, nil)
 		}
 	}
 }
@@ -87,7 +88,7 @@ func (l *Local) Drop(id ident.GroupID) {
 // Load returns the copy, or nil while the node has none, as on a subscriber. The copy continues to change, and may
 // later be replaced by another one. Code that does not need the whole table uses View.
 func (l *Local) Load() *Machine {
-	if m := l.machine.Load(); m != nil && !m.Partial() {
+	if m := atomics.Load(&l.machine); m != nil && !m.Partial() {
 		return m
 	}
 	return nil
@@ -97,7 +98,7 @@ func (l *Local) Load() *Machine {
 func (l *Local) Changed() scheduler.Event { return l.Changes.Wait() }
 
 // Swap replaces the copy by m and returns the previous one. It is for tests.
-func (l *Local) Swap(m *Machine) *Machine { return l.machine.Swap(m) }
+func (l *Local) Swap(m *Machine) *Machine { return atomics.Swap(&l.machine, m) }
 
 // TypeName implements group.Type.
 func (l *Local) TypeName() string { return TypeName }
@@ -135,7 +136,7 @@ func (m *localMachine) changed() {
 		return
 	}
 	if m.machine.ID() > m.local.Group() {
-		m.local.next.Store(m.machine)
+		atomics.Store(&m.local.next, m.machine)
 		return
 	}
 	m.publish.Do(func() { m.local.publish(m.machine) })

@@ -3,9 +3,9 @@ package catalog
 import (
 	"cmp"
 	"sync"
-	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
@@ -15,12 +15,12 @@ import (
 // Machine is the catalog's state. Apply, AppliedUpTo and Restore must be called one at a time,
 // in the order of the log. The other methods may be called at any time.
 type Machine struct {
-	restores  atomic.Pointer[decodedRestores]     // a cache, see Restores
-	usage     atomic.Pointer[Usage]               // likewise, see Usage
-	builds    atomic.Pointer[appversion.Fleet]    // derived from nodes, see Builds
-	published atomic.Pointer[map[string]*History] // histories, see History
-	follow    atomic.Pointer[FollowRules]         // derived from settings
-	head      atomic.Pointer[encodedHead]         // a cache, see encodeHead
+	restores  atomics.Pointer[decodedRestores]     // a cache, see Restores
+	usage     atomics.Pointer[Usage]               // likewise, see Usage
+	builds    atomics.Pointer[appversion.Fleet]    // derived from nodes, see Builds
+	published atomics.Pointer[map[string]*History] // histories, see History
+	follow    atomics.Pointer[FollowRules]         // derived from settings
+	head      atomics.Pointer[encodedHead]         // a cache, see encodeHead
 
 	part *part // nil unless this is a subscriber's view
 
@@ -57,14 +57,14 @@ type tables struct {
 	// Derived from the state.
 	archives    map[string]*Group
 	endedByID   map[ident.GroupID]*Ended
-	endedNames  map[typedName]int      // ended groups of each name
-	endedOfType map[string]int         // and of each type
-	ofType      map[string]int         // groups of each type, including ended ones and those that nobody has used
-	lingering   map[string]int         // those of them that linger
-	hosted      map[ident.NodeID]int   // groups that have or should have a member on each node
-	members     map[ident.NodeID]int   // members on each node, as last reported
-	unsettled   groupTree              // see Unsettled
-	names       *atomic.Pointer[Names] // a cache, see Names
+	endedNames  map[typedName]int       // ended groups of each name
+	endedOfType map[string]int          // and of each type
+	ofType      map[string]int          // groups of each type, including ended ones and those that nobody has used
+	lingering   map[string]int          // those of them that linger
+	hosted      map[ident.NodeID]int    // groups that have or should have a member on each node
+	members     map[ident.NodeID]int    // members on each node, as last reported
+	unsettled   groupTree               // see Unsettled
+	names       *atomics.Pointer[Names] // a cache, see Names
 	census      census
 	sharing     placement.Sharing
 	shared      shared
@@ -85,7 +85,7 @@ func compareNames(a, b *Group) int {
 func (m *Machine) clear() {
 	m.time = 0
 	m.index, m.seen, m.nextGroup, m.nextMember, m.origin = 0, 0, uint64(ident.Catalog)+1, 1, origin{}
-	m.nodes, m.names = make(map[ident.NodeID]*Node), new(atomic.Pointer[Names])
+	m.nodes, m.names = make(map[ident.NodeID]*Node), new(atomics.Pointer[Names])
 	m.groups = newGroupTable()
 	m.apart = newGroupTree(func(a, b *Group) bool { return a.ID < b.ID })
 	m.ended, m.endedByID, m.ofType = newEndedTree(), make(map[ident.GroupID]*Ended), make(map[string]int)
@@ -129,7 +129,7 @@ func (m *Machine) ApplyUnder(rules int, index uint64, time int64, command []byte
 	}
 	m.time, m.untold = max(m.time, at.time), true
 	if !changesOnlyTable(c) {
-		m.head.Store(nil)
+		atomics.Store(&m.head, nil)
 	}
 	return pack(visit)
 }
@@ -192,7 +192,7 @@ func (m *Machine) groupIf(name string, expected ident.GroupID) (*Group, error) {
 // only changes the state.
 func (m *Machine) putNode(n *Node) {
 	m.nodes[n.ID] = n
-	m.names.Store(nil)
+	atomics.Store(m.names, nil)
 	m.ring.node(n.ID)
 }
 

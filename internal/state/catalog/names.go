@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -45,10 +46,10 @@ func NamesOf(nodes []Node) Names {
 func (m *Machine) Names() Names {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	names := m.names.Load()
+	names := atomics.Load(m.names)
 	if names == nil {
 		names = new(NamesOf(m.sortedNodes()))
-		m.names.Store(names)
+		atomics.Store(m.names, names)
 	}
 	return *names
 }

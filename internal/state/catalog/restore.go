@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
@@ -106,7 +107,7 @@ func (m *Machine) reserved(name, typeName string) error {
 }
 
 func (m *Machine) restoresLocked() Restores {
-	if last := m.restores.Load(); last != nil && maps.Equal(last.settings, m.settings) {
+	if last := atomics.Load(&m.restores); last != nil && maps.Equal(last.settings, m.settings) {
 		return last.restores
 	}
 	var all Restores
@@ -116,7 +117,7 @@ func (m *Machine) restoresLocked() Restores {
 			all = append(all, r)
 		}
 	}
-	m.restores.Store(&decodedRestores{maps.Clone(m.settings), all})
+	atomics.Store(&m.restores, &decodedRestores{maps.Clone(m.settings), all})
 	return all
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -172,10 +173,10 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tables = next.tables
-	m.head.Store(nil)
-	m.builds.Store(next.builds.Load())
-	m.published.Store(next.published.Load())
-	m.follow.Store(next.follow.Load())
+	atomics.Store(&m.head, nil)
+	atomics.Store(&m.builds, atomics.Load(&next.builds))
+	atomics.Store(&m.published, atomics.Load(&next.published))
+	atomics.Store(&m.follow, atomics.Load(&next.follow))
 	m.ring.reset(m.index)
 	m.announce()
 	return nil
@@ -224,7 +225,7 @@ func (m *Machine) take(img *image) {
 func (m *Machine) takeHead(img *image) {
 	m.nextMember, m.origin = img.nextMember, img.origin
 	m.nodes, m.settings = make(map[ident.NodeID]*Node), make(map[string]string)
-	m.names.Store(nil)
+	atomics.Store(m.names, nil)
 	for _, n := range img.nodes {
 		m.nodes[n.ID] = n
 	}
@@ -232,7 +233,7 @@ func (m *Machine) takeHead(img *image) {
 	for _, h := range img.histories {
 		m.histories[h.Type] = h
 	}
-	m.published.Store(new(m.histories))
+	atomics.Store(&m.published, new(m.histories))
 	m.drains = img.drains
 	for _, d := range m.drains {
 		if n := m.nodes[d.node]; n != nil {

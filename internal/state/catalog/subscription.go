@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
@@ -26,14 +27,14 @@ func (s Standing) Equal(o Standing) bool {
 
 // Subscribes reports whether this node's view comes from a feed.
 func (l *Local) Subscribes() bool {
-	m := l.machine.Load()
+	m := atomics.Load(&l.machine)
 	return m != nil && m.Partial()
 }
 
 // View returns this node's view, or nil if it has none. Until a subscriber reaches a holder after a restart, its view
 // has only the head.
 func (l *Local) View() View {
-	if m := l.machine.Load(); m != nil {
+	if m := atomics.Load(&l.machine); m != nil {
 		return m
 	}
 	return nil
@@ -42,7 +43,7 @@ func (l *Local) View() View {
 // CurrentView returns the view if it has its records, and is of the catalog that this node follows. Nothing must be
 // decided from any other.
 func (l *Local) CurrentView() View {
-	if m := l.machine.Load(); m != nil && m.ID() == l.Group() && !m.OnlyHead() {
+	if m := atomics.Load(&l.machine); m != nil && m.ID() == l.Group() && !m.OnlyHead() {
 		return m
 	}
 	return nil
@@ -53,13 +54,13 @@ func (m *Machine) OnlyHead() bool { return m.part != nil && m.part.stored }
 
 // OnlyHead reports whether the view is still the one from the disk.
 func (l *Local) OnlyHead() bool {
-	m := l.machine.Load()
+	m := atomics.Load(&l.machine)
 	return m != nil && m.OnlyHead()
 }
 
 // Standing returns the zero value unless this node subscribes. It takes no lock.
 func (l *Local) Standing() Standing {
-	if s := l.standing.Load(); s != nil && l.Subscribes() {
+	if s := atomics.Load(&l.standing); s != nil && l.Subscribes() {
 		return *s
 	}
 	return Standing{}
@@ -71,7 +72,7 @@ func (l *Local) SetStanding(s Standing) {
 	l.switching.Lock()
 	defer l.switching.Unlock()
 	s.Rules = max(s.Rules, feature.Subscribers.Since(), l.Standing().Rules)
-	if old := l.standing.Swap(&s); old == nil || !old.Equal(s) {
+	if old := atomics.Swap(&l.standing, &s); old == nil || !old.Equal(s) {
 		l.Changes.Raise()
 	}
 }
@@ -82,12 +83,12 @@ func (l *Local) SubscribedRules() uint8 { return l.Standing().Rules }
 // BeyondMembers returns the registered nodes if the catalog's group does not have them all, in any order. On a
 // subscriber it also returns the voters.
 func (l *Local) BeyondMembers() (nodes, voters []ident.NodeID) {
-	m := l.machine.Load()
+	m := atomics.Load(&l.machine)
 	if m == nil {
 		return nil, nil
 	}
 	if !m.mu.TryRLock() { // heartbeats must not wait for a long command
-		if last := l.registered.Load(); last != nil {
+		if last := atomics.Load(&l.registered); last != nil {
 			nodes = *last
 		}
 		return nodes, l.Standing().Voters
@@ -100,14 +101,14 @@ func (l *Local) BeyondMembers() (nodes, voters []ident.NodeID) {
 			}
 		}
 	}
-	l.registered.Store(&nodes)
+	atomics.Store(&l.registered, &nodes)
 	return nodes, l.Standing().Voters
 }
 
 // Subscribe loads a new view, which replaces the present view or copy. hosted lists the node's replicas, and fetch
 // calls Feed on a holder. Errors: ErrOvertaken, and those of fetch.
 func (l *Local) Subscribe(node ident.NodeID, hosted func() []Replica, fetch func(Cursor) ([]byte, error)) error {
-	from, old := Position{Catalog: l.Group()}, l.machine.Load()
+	from, old := Position{Catalog: l.Group()}, atomics.Load(&l.machine)
 	if old != nil && old.ID() == from.Catalog {
 		from = old.Seen()
 	}
@@ -132,10 +133,10 @@ func (l *Local) Subscribe(node ident.NodeID, hosted func() []Replica, fetch func
 		defer old.mu.RUnlock()
 		m.catchUpWith(old)
 	}
-	if l.machine.Load() != old || old != nil && !m.Reaches(Position{old.id(), old.seen}) {
+	if atomics.Load(&l.machine) != old || old != nil && !m.Reaches(Position{old.id(), old.seen}) {
 		return ErrOvertaken
 	}
-	l.machine.Store(m)
+	atomics.Store(&l.machine, m)
 	l.announce()
 	return nil
 }
@@ -159,7 +160,7 @@ func (m *Machine) catchUpWith(own *Machine) {
 // Advance brings the view up to date with one call of fetch. Errors: ErrTooOld if the view must be loaded again,
 // ErrOvertaken, and those of fetch.
 func (l *Local) Advance(fetch func(Cursor) ([]byte, error)) error {
-	m := l.machine.Load()
+	m := atomics.Load(&l.machine)
 	switch {
 	case m == nil || !m.Partial():
 		return ErrOvertaken
@@ -176,7 +177,7 @@ func (l *Local) Advance(fetch func(Cursor) ([]byte, error)) error {
 	}
 	l.switching.Lock()
 	defer l.switching.Unlock()
-	if l.machine.Load() != m {
+	if atomics.Load(&l.machine) != m {
 		return ErrOvertaken
 	}
 	changed, err := m.advance(u)
@@ -195,25 +196,25 @@ func (l *Local) announce() {
 func (l *Local) HideCopy() {
 	l.switching.Lock()
 	defer l.switching.Unlock()
-	l.machine.CompareAndSwap(l.Load(), nil)
+	atomics.CompareAndSwap(&l.machine, l.Load(), nil)
 }
 
 // TakeCopy replaces a subscriber's view by the copy of its member, if that has overtaken the view.
 func (l *Local) TakeCopy() bool {
 	l.switching.Lock()
 	defer l.switching.Unlock()
-	m, whole := l.machine.Load(), l.copy.Load()
+	m, whole := atomics.Load(&l.machine), atomics.Load(&l.copy)
 	if m == nil || whole == nil || !whole.Reaches(m.Seen()) {
 		return false
 	}
-	l.machine.Store(whole)
+	atomics.Store(&l.machine, whole)
 	l.announce()
 	return true
 }
 
 // AwaitsCopy reports whether a subscriber's copy is so new that it lists the node as a holder, as the view does.
 func (l *Local) AwaitsCopy() bool {
-	m, whole := l.machine.Load(), l.copy.Load()
+	m, whole := atomics.Load(&l.machine), atomics.Load(&l.copy)
 	if m == nil || whole == nil || !m.Partial() || m.ID() != whole.ID() {
 		return false
 	}
@@ -239,7 +240,7 @@ func (s *storedView) fields(c *coder) {
 // ToStore returns what a subscriber must keep on its disk, unless its tag is still the given one. That is the head, and
 // the few records whose names differ from those that their replicas know. Any other node gets nil and an empty tag.
 func (l *Local) ToStore(stored string) (b []byte, tag string) {
-	standing, m := l.Standing(), l.machine.Load()
+	standing, m := l.Standing(), atomics.Load(&l.machine)
 	if m == nil || !m.Partial() {
 		return nil, ""
 	}
@@ -278,6 +279,6 @@ func (l *Local) OpenStored(node ident.NodeID, b []byte) error {
 	m.index, m.part.stored = u.index, true
 	m.ring.reset(m.index)
 	l.SetStanding(s.standing)
-	l.machine.Store(m)
+	atomics.Store(&l.machine, m)
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -58,7 +59,7 @@ func (m *Machine) Usage() *Usage {
 		parts = append(parts, part)
 	}
 	m.mu.RUnlock()
-	if last := m.usage.Load(); last != nil && slices.Equal(last.parts, parts) {
+	if last := atomics.Load(&m.usage); last != nil && slices.Equal(last.parts, parts) {
 		return last
 	}
 	u := new(Usage)
@@ -66,6 +67,6 @@ func (m *Machine) Usage() *Usage {
 		*u = Usage{}
 	}
 	u.parts = parts
-	m.usage.Store(u)
+	atomics.Store(&m.usage, u)
 	return u
 }

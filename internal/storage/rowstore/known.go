@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore/rowcache"
 )
@@ -27,7 +28,7 @@ type knownRows struct {
 
 	// vacancies are ranges without rows, the newest first. Keys often grow within several prefixes, such as the orders of each customer, and each
 	// insert would otherwise ask the KV whether its key is taken.
-	vacancies atomic.Pointer[[]rows.Range]
+	vacancies atomics.Pointer[[]rows.Range]
 	absent    atomic.Uint32 // counts the lookups in the KV that have found nothing
 }
 
@@ -51,17 +52,17 @@ func (k *knownRows) isAbove(key []byte) bool {
 }
 
 func (k *knownRows) anyVacancy(fits func(rows.Range) bool) bool {
-	all := k.vacancies.Load()
+	all := atomics.Load(&k.vacancies)
 	return all != nil && slices.ContainsFunc(*all, fits)
 }
 
 // addVacancy may be called by several readers at once. Then only one range is kept.
 func (k *knownRows) addVacancy(r rows.Range) {
 	all := []rows.Range{r}
-	if older := k.vacancies.Load(); older != nil {
+	if older := atomics.Load(&k.vacancies); older != nil {
 		all = append(all, (*older)[:min(len(*older), maxVacancies-1)]...)
 	}
-	k.vacancies.Store(&all)
+	atomics.Store(&k.vacancies, &all)
 }
 
 // load returns a row, and asks the KV only if it must.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -62,12 +63,14 @@ type spilled struct {
 
 func newSpilled(t *testing.T, cacheBytes int64) *spilled {
 	kv, s := &countingKV{afterSeek: func() {}, written: func() {}}, &Store{sets: make(map[store.Key][]*set)}
-	s.opened.Store(new(KV(kv)))
+	atomics.Store(&s.opened, new(KV(kv)))
 	s.Lend(cacheBytes)
 	return &spilled{t: t, kv: kv, set: s.add(store.Key{Group: 1, Member: 1}, 1, false)}
 }
 
-func (s *spilled) freeze() { s.frozen = s.Freeze(func() rows.Disk { return s.set.current.Load() }) }
+func (s *spilled) freeze() {
+	s.frozen = s.Freeze(func() rows.Disk { return atomics.Load(&s.set.current) })
+}
 
 func (s *spilled) write() {
 	if frozen := s.frozen; frozen != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -71,7 +72,7 @@ func (s *Store) reclaimAbove(allowed int64) {
 	share := max(float64(garbage)/float64(s.bytes.Load()+1)/2, 1.0/leastGarbage)
 	for _, k := range s.Members() {
 		for _, t := range s.setsOf(k) {
-			if float64(t.garbage.Load()) > share*float64(t.current.Load().total.Bytes) {
+			if float64(t.garbage.Load()) > share*float64(atomics.Load(&t.current).total.Bytes) {
 				t.reclaim()
 			}
 		}

@@ -26,6 +26,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore/rowcache"
@@ -69,7 +70,7 @@ type Store struct {
 
 	opening sync.Mutex
 	closed  bool
-	opened  atomic.Pointer[KV]
+	opened  atomics.Pointer[KV]
 
 	mu   sync.RWMutex
 	sets map[store.Key][]*set
@@ -99,16 +100,16 @@ type set struct {
 	id     uint64
 	prefix []byte
 
-	mu        sync.Mutex           // held while it is written
-	current   atomic.Pointer[view] // changed while mu is held
-	peak      int64                // the most bytes since its space was reclaimed
-	garbage   atomic.Int64         // bytes that were deleted or overwritten since then
-	delta     atomic.Int64         // bytes of rows that the member's snapshot has too
-	written   atomic.Uint64        // Store.written after its last write
+	mu        sync.Mutex            // held while it is written
+	current   atomics.Pointer[view] // changed while mu is held
+	peak      int64                 // the most bytes since its space was reclaimed
+	garbage   atomic.Int64          // bytes that were deleted or overwritten since then
+	delta     atomic.Int64          // bytes of rows that the member's snapshot has too
+	written   atomic.Uint64         // Store.written after its last write
 	receiving atomic.Bool
 	deleted   atomic.Bool
-	damage    atomic.Pointer[error]
-	unwritten atomic.Pointer[error]
+	damage    atomics.Pointer[error]
+	unwritten atomics.Pointer[error]
 }
 
 // New returns nil if there is no Folder.
@@ -134,7 +135,7 @@ func (s *Store) Resume() error {
 	}
 	err := s.list()
 	if errors.Is(err, store.ErrCorrupt) { // all members with rows on disk will find them missing, and are rebuilt
-		if kv := s.opened.Swap(nil); kv != nil {
+		if kv := atomics.Swap(&s.opened, nil); kv != nil {
 			_ = (*kv).Close()
 		}
 		s.suspect = true
@@ -170,10 +171,10 @@ func (s *Store) Resume() error {
 // has reports whether the rows of a reference are here.
 func (s *Store) has(k store.Key, ref rows.Reference) bool {
 	sum := uint64(0)
-	if t := s.find(k, ref.ID); t != nil && t.damage.Load() != nil {
+	if t := s.find(k, ref.ID); t != nil && atomics.Load(&t.damage) != nil {
 		return false
 	} else if t != nil {
-		sum = t.current.Load().total.Sum
+		sum = atomics.Load(&t.current).total.Sum
 	}
 	return sum == ref.Before || sum == ref.After
 }
@@ -213,7 +214,7 @@ func (s *Store) listIn(kv KV, r rows.Range) error {
 func (s *Store) listAround(kv KV, r rows.Range, err error) error {
 	for _, k := range s.Members() {
 		for _, t := range s.setsOf(k) {
-			if t.damage.Load() != nil && !r.Prefix(t.prefix).Empty() {
+			if atomics.Load(&t.damage) != nil && !r.Prefix(t.prefix).Empty() {
 				t.become(&view{set: t, from: kv})
 				return errors.Join(s.listIn(kv, r.After(t.prefix)), s.listIn(kv, r.Before(t.prefix)))
 			}
@@ -229,7 +230,7 @@ func (s *Store) setAt(key []byte) *set {
 }
 
 func (t *set) become(next *view) {
-	t.store.bytes.Add(next.total.Bytes - t.current.Swap(next).total.Bytes)
+	t.store.bytes.Add(next.total.Bytes - atomics.Swap(&t.current, next).total.Bytes)
 }
 
 // open opens the KV when it is first needed.
@@ -244,7 +245,7 @@ func (s *Store) open() (KV, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.opened.Store(&kv)
+		atomics.Store(&s.opened, &kv)
 		_ = s.config.Snapshots.Put(openedKey, []byte{1}) // it only hastens a repair
 	}
 	return s.kv(), nil
@@ -253,7 +254,7 @@ func (s *Store) open() (KV, error) {
 // kv returns nil until it is open.
 func (s *Store) kv() KV {
 	if s != nil {
-		if kv := s.opened.Load(); kv != nil {
+		if kv := atomics.Load(&s.opened); kv != nil {
 			return *kv
 		}
 	}
@@ -288,7 +289,7 @@ func (s *Store) add(k store.Key, id uint64, receiving bool) *set {
 		t.prefix = slices.Clip(binary.BigEndian.AppendUint64(t.prefix, n))
 	}
 	t.receiving.Store(receiving)
-	t.current.Store(&view{set: t})
+	atomics.Store(&t.current, &view{set: t})
 	s.sets[k] = append(slices.Clip(s.sets[k]), t)
 	return t
 }
@@ -298,7 +299,7 @@ func (s *Store) create(k store.Key, receiving bool) *set {
 }
 
 // Create returns an empty disk for a member.
-func (s *Store) Create(k store.Key) rows.Disk { return s.create(k, false).current.Load() }
+func (s *Store) Create(k store.Key) rows.Disk { return atomics.Load(&s.create(k, false).current) }
 
 func withID(sets []*set, id uint64) *set {
 	if i := slices.IndexFunc(sets, func(t *set) bool { return t.id == id }); i >= 0 {
@@ -336,7 +337,7 @@ func (s *Store) Members() []store.Key {
 // Bytes returns those of a member's keys and values, and apart from them those that it is receiving.
 func (s *Store) Bytes(k store.Key) (own, received int64) {
 	for _, t := range s.setsOf(k) {
-		if bytes := t.current.Load().total.Bytes; t.receiving.Load() {
+		if bytes := atomics.Load(&t.current).total.Bytes; t.receiving.Load() {
 			received += bytes
 		} else {
 			own += bytes
@@ -438,7 +439,8 @@ func (t *set) keys() rows.Range { return rows.Range{}.Prefix(t.prefix) }
 
 // fail takes the error of a read.
 func (t *set) fail(why error) {
-	if why != nil && t.damage.CompareAndSwap(nil, new(fmt.Errorf("its rows on disk: %w", why))) && errors.Is(why, store.ErrCorrupt) {
+	if why != nil && atomics.CompareAndSwap(&t.damage, nil, new(fmt.Errorf("its rows on disk: %w", why))) &&
+		errors.Is(why, store.ErrCorrupt) {
 		t.store.config.OnDamage(t.owner)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -94,7 +95,7 @@ func (w *Writer) receiveRows(ctx context.Context, out io.Writer, in io.Reader) e
 	s, all := w.store, new(rows.Memory)
 	create := func() rows.Disk {
 		w.received = s.create(w.owner, true)
-		return w.received.current.Load()
+		return atomics.Load(&w.received.current)
 	}
 	earlier, err := all.Read(in, nil, func(frameBytes int) error {
 		if w.received != nil {
@@ -133,7 +134,8 @@ func (w *Writer) storeReceived(all *rows.Memory, create func() rows.Disk) error 
 	if w.moved {
 		s.moving.Lock() // so that two copies do not count on the same space
 		defer s.moving.Unlock()
-		if err := s.admitMove(w.owner, all.Total().Bytes-w.received.current.Load().total.Bytes, w.copied(0), true); err != nil {
+		more := all.Total().Bytes - atomics.Load(&w.received.current).total.Bytes
+		if err := s.admitMove(w.owner, more, w.copied(0), true); err != nil {
 			return err
 		}
 	}

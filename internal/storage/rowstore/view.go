@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore/rowcache"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -73,7 +73,7 @@ type view struct {
 	known  map[string]*knownRows // by space, nil if it is pinned
 
 	// A command reads a row several times.
-	recent [64]atomic.Pointer[recentRow]
+	recent [64]atomics.Pointer[recentRow]
 }
 
 type recentRow struct {
@@ -98,7 +98,7 @@ func (v *view) Err() error {
 	if !v.pinned && v.set.deleted.Load() {
 		return ErrReplaced
 	}
-	if why := v.set.damage.Load(); why != nil {
+	if why := atomics.Load(&v.set.damage); why != nil {
 		return *why
 	}
 	return nil
@@ -120,7 +120,8 @@ func (v *view) Get(space string, key []byte) []byte {
 	if v.from == nil || v.Err() != nil {
 		return nil
 	}
-	if r := v.recent[xxhash.Sum64(key)%uint64(len(v.recent))].Load(); r != nil && r.space == space && r.key == string(key) {
+	r := atomics.Load(&v.recent[xxhash.Sum64(key)%uint64(len(v.recent))])
+	if r != nil && r.space == space && r.key == string(key) {
 		return r.value
 	}
 	value := v.load(space, key)
@@ -130,7 +131,7 @@ func (v *view) Get(space string, key []byte) []byte {
 
 func (v *view) remember(space string, key, value []byte) {
 	if len(value) <= rowcache.MaxRowBytes {
-		v.recent[xxhash.Sum64(key)%uint64(len(v.recent))].Store(&recentRow{space, string(key), value})
+		atomics.Store(&v.recent[xxhash.Sum64(key)%uint64(len(v.recent))], &recentRow{space, string(key), value})
 	}
 }
 
@@ -207,7 +208,7 @@ func (s *Store) Opener(k store.Key, of store.Snapshot, pinned bool) rows.Opener 
 			t = s.add(k, ref.ID, false)
 		}
 		t.mu.Lock()
-		var d rows.Disk = t.current.Load()
+		var d rows.Disk = atomics.Load(&t.current)
 		if pinned {
 			d = d.Pin()
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -55,7 +56,7 @@ func (w *Writer) Commit(header store.Snapshot) error {
 	if w.changes != nil {
 		keep = w.changes.Disk().ID()
 		t := setOf(w.changes)
-		t.unwritten.Store(new(t.write(w.changes))) // after an error, the next snapshot has these changes again
+		atomics.Store(&t.unwritten, new(t.write(w.changes))) // after an error, the next snapshot has these changes again
 	}
 	w.store.sweep(w.owner, keep)
 	return nil
@@ -96,7 +97,7 @@ func (t *set) write(changes *rows.Frozen) error {
 	if err != nil {
 		return err
 	}
-	was, all := t.current.Load(), changes.Rows()
+	was, all := atomics.Load(&t.current), changes.Rows()
 	if err := was.Err(); err != nil {
 		return err
 	}
@@ -133,7 +134,7 @@ func (t *set) write(changes *rows.Frozen) error {
 // Unwritten returns why the delta of a member's last snapshot is not in the KV, or nil.
 func (s *Store) Unwritten(k store.Key) error {
 	for _, t := range s.setsOf(k) {
-		if why := t.unwritten.Load(); why != nil && *why != nil {
+		if why := atomics.Load(&t.unwritten); why != nil && *why != nil {
 			return *why
 		}
 	}
@@ -152,7 +153,7 @@ func (s *Store) WorthReclaiming(from, to int64) bool {
 // MakeRoom lets the KV give up what it keeps for a full disk, so that a member can save the snapshot that frees its deleted rows.
 func (s *Store) MakeRoom(k store.Key) {
 	for _, t := range s.setsOf(k) {
-		if t.current.Load().from != nil {
+		if atomics.Load(&t.current).from != nil {
 			s.kv().Reclaim(t.keys().After(append(t.prefix, manifestTag)))
 		}
 	}
@@ -209,8 +210,8 @@ func (t *set) delete() (err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
-	case t.current.Load().from == nil:
-	case t.damage.Load() != nil:
+	case atomics.Load(&t.current).from == nil:
+	case atomics.Load(&t.damage) != nil:
 		err = s.kv().Excise(t.keys())
 	default:
 		err = s.kv().Write(0, func(b Batch) { b.DeleteRange(t.keys()) })

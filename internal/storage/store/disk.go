@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/oslimit"
 )
 
@@ -43,7 +44,7 @@ type disk struct {
 	dbMu sync.RWMutex // held to read from db, and to replace it
 
 	shrinker shrinker
-	writers  sync.Map // of *diskWriter, see claimFile
+	writers  atomics.Map // of *diskWriter, see claimFile
 
 	commits *committer
 	stamps

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // An Erasure replaces all files of a log by new ones, which get only the records that are still needed. That includes the spare segments: a
@@ -25,7 +27,7 @@ func (l *Log) Erase() (*Erasure, error) {
 		return nil, l.noRoomToErase()
 	}
 	e := &Erasure{log: l}
-	l.erasure.Store(e)
+	atomics.Store(&l.erasure, e)
 	return e, l.emptyRound(func(err error) { e.flushed.Store(err == nil) })
 }
 
@@ -51,7 +53,7 @@ func (e *Erasure) Step() (left int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if l.erasure.Load() != e {
+	if atomics.Load(&l.erasure) != e {
 		return 0, l.noRoomToErase()
 	}
 	if left, _ = slices.BinarySearch(numbers, upTo+1); upTo == 0 {
@@ -66,14 +68,14 @@ func (e *Erasure) Step() (left int, err error) {
 // beginErasure decides which segments must go. It waits for a retirement that is under way: that may have read entries which are needless by now,
 // and would write them as void records. It runs on the keeper.
 func (l *Log) beginErasure() {
-	if e := l.erasure.Load(); e != nil && e.flushed.Load() && l.retiring == nil {
+	if e := atomics.Load(&l.erasure); e != nil && e.flushed.Load() && l.retiring == nil {
 		e.upTo.CompareAndSwap(0, l.nextNumber-1)
 	}
 }
 
 // erases reports whether the file of a segment must be removed, and not be recycled.
 func (l *Log) erases(s *segment) bool {
-	e := l.erasure.Load()
+	e := atomics.Load(&l.erasure)
 	return e != nil && s.number <= e.upTo.Load()
 }
 

@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/oserror"
 )
 
@@ -140,7 +141,7 @@ func (l *Log) setFull(err error) {
 	}
 	l.full = err
 	l.lacksSpace.Store(true)
-	l.erasure.Store(nil)
+	atomics.Store(&l.erasure, nil)
 }
 
 func (l *Log) isParked() bool {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/storage/vfs"
 )
@@ -129,7 +130,7 @@ type Log struct {
 
 	spoiled atomic.Uint64 // the newest segment in which Verify has found damage; it is freed with all older ones
 
-	erasure atomic.Pointer[Erasure] // the newest one, nil after a full disk
+	erasure atomics.Pointer[Erasure] // the newest one, nil after a full disk
 
 	lazyTimer  *time.Timer
 	keeperWake chan struct{}

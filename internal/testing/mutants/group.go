@@ -244,7 +244,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "grant-serves-another-member", Hazard: 37, File: "internal/replica/engine/read.go",
 		Level: ByTest, Why: "nor is a member replaced within that time",
-		Old: "g.Member != nil && h.member(g.Member.spec.Group) != g.Member", New: "false",
+		Old: "g.Member != nil && h.member(grantor(g).spec.Group) != grantor(g)", New: "false",
 		CaughtBy: "./internal/replica/engine -run ^TestAGrantIsForOneMember$",
 	},
 	{

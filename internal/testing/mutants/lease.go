@@ -68,7 +68,7 @@ var leaseMutants = []Mutant{
 	},
 	{
 		Name: "restart-forgets-a-new-lease", Hazard: 370, File: "internal/replica/engine/durable/member.go",
-		Old: ", Lease: m.lease.Load()}", New: "}",
+		Old: ", Lease: atomics.Load(&m.lease)}", New: "}",
 		CaughtBy: leasesChange,
 	},
 	{

@@ -45,7 +45,8 @@ var rowFaultMutants = []Mutant{
 		"known.cached.Update(changes.Changes(space), changes.InUse())", "", rowsCrash),
 	{
 		Name: "vacancies-outlast-a-write", Hazard: 275, File: "internal/storage/rowstore/write.go", Level: ByTest,
-		Old: "known.cached = before.cached", New: "known.cached = before.cached\nknown.vacancies.Store(before.vacancies.Load())",
+		Old: "known.cached = before.cached", New: "known.cached = before.cached\n" +
+			"atomics.Store(&known.vacancies, atomics.Load(&before.vacancies))",
 		Why:      "a lookup must find nothing just before a row is inserted there",
 		CaughtBy: "./internal/storage/rowstore -run ^TestHazard275_AViewAgrees",
 	},

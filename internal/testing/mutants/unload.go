@@ -134,7 +134,8 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "group-without-a-quorum-holds-up-elections", Hazard: 109, File: "internal/replica/engine/unload.go", Level: ByTest,
-		Old: "return m == nil || m.info.Load().Config == nil || !h.health.peers.LacksQuorum(m.info.Load().Config)", New: "return m == nil || true",
+		Old:      "return m == nil || m.published().Config == nil || !h.health.peers.LacksQuorum(m.published().Config)",
+		New:      "return m == nil || true",
 		Why:      "the simulator has few groups",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard109_",
 	},

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
 )
@@ -32,7 +33,7 @@ type Transport struct {
 	// a lock.
 	peers atomic.Pointer[map[ident.NodeID]*peer]
 
-	named sync.Map // ident.NodeID → the node's name in its last handshake
+	named atomics.Map // ident.NodeID → the node's name in its last handshake
 
 	mu      sync.Mutex
 	running bool

@@ -22,6 +22,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
@@ -135,7 +136,7 @@ type Applier struct {
 	commands    commandsRun // see checksum.go
 
 	// See stuck.go.
-	stuck, stuckSaving atomic.Pointer[watchdog.Call] // on the apply worker, and on a snapshot worker
+	stuck, stuckSaving atomics.Pointer[watchdog.Call] // on the apply worker, and on a snapshot worker
 
 	published
 	Queries    Queries

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
@@ -44,14 +45,14 @@ func (ld *actor) Paused() bool {
 }
 
 func (ld *actor) Check(e *timers.Effect) error {
-	if k := ld.a.kind.Load(); k != nil && k.Definition != nil && e.Action != globalindex.Reserved {
+	if k := atomics.Load(&ld.a.kind); k != nil && k.Definition != nil && e.Action != globalindex.Reserved {
 		return k.Definition.CheckEffect(e.Action, e.Arg)
 	}
 	return nil
 }
 
 func (ld *actor) Timeout(action string) time.Duration {
-	if k := ld.a.kind.Load(); k != nil && k.Definition != nil {
+	if k := atomics.Load(&ld.a.kind); k != nil && k.Definition != nil {
 		return k.Definition.EffectTimeout(action)
 	}
 	return 0
@@ -61,7 +62,7 @@ func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
 	if send := ld.a.node.SendEntries; e.Action == globalindex.Reserved && send != nil {
 		return send(ctx, ld.Names(), e.Arg)
 	}
-	if k := ld.a.kind.Load(); k != nil {
+	if k := atomics.Load(&ld.a.kind); k != nil {
 		if err := upkeep.CheckOrder(k.Definition, e, ld.effects.HasBefore); err != nil {
 			return effects.OutOfTurn(err.Error())
 		}

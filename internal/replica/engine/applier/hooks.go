@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -37,7 +38,7 @@ func (ld *Leadership) RunningHooks() (names []string) {
 	if ld.effects.Acting() != 0 {
 		names = append(names, "an effect")
 	}
-	if ld.whileLeading.Load().running() {
+	if atomics.Load(&ld.whileLeading).running() {
 		names = append(names, "WhileLeading")
 	}
 	return names

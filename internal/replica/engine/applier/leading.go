@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -14,7 +15,7 @@ import (
 type Leadership struct {
 	a            *Applier
 	leads        atomic.Uint64 // see Leading
-	whileLeading atomic.Pointer[leadingRun]
+	whileLeading atomics.Pointer[leadingRun]
 	effects      effects.Table
 
 	// See key_checks.go.
@@ -71,7 +72,7 @@ func (ld *Leadership) startLeading(term uint64) {
 			}
 		})
 	})
-	last := ld.whileLeading.Swap(run)
+	last := atomics.Swap(&ld.whileLeading, run)
 	n.Go(func(context.Context) {
 		defer returned()
 		defer cancel()
@@ -88,7 +89,7 @@ func (ld *Leadership) startLeading(term uint64) {
 
 // StopLeading ends the context of WhileLeading.
 func (ld *Leadership) StopLeading() {
-	if run := ld.whileLeading.Load(); run != nil {
+	if run := atomics.Load(&ld.whileLeading); run != nil {
 		run.stop()
 	}
 }
@@ -113,7 +114,7 @@ func (ld *Leadership) Resign() {
 
 // Succeed makes the next call of WhileLeading wait for that of the group's former member on this node.
 func (ld *Leadership) Succeed(former *Applier) {
-	ld.whileLeading.Store(former.Leadership.whileLeading.Load())
+	atomics.Store(&ld.whileLeading, atomics.Load(&former.Leadership.whileLeading))
 }
 
 // Leading returns the term that was passed to Lead.

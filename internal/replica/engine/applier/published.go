@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/intern"
@@ -20,17 +21,17 @@ type published struct {
 	timerCount      atomic.Int32
 	droppable       atomic.Int32 // see rsm.State.DroppableBytes
 	trimDue         atomic.Int64
-	timerOperations atomic.Pointer[TimerOperations]
+	timerOperations atomics.Pointer[TimerOperations]
 	removeAfter     atomic.Int64
-	config          atomic.Pointer[group.Config]
+	config          atomics.Pointer[group.Config]
 	reconfigured    atomic.Bool // since the state was restored
 	rules           atomic.Uint32
 	time            atomic.Int64
 	sealed          atomic.Uint64
-	kind            atomic.Pointer[Kind]          // nil until there is a state
-	drift           atomic.Pointer[typedef.Drift] // as it was reported last
-	ledger          atomic.Pointer[Ledger]        // nil in most groups
-	comparable      atomic.Bool                   // the machine can be compared with others, see checksum.go
+	kind            atomics.Pointer[Kind]          // nil until there is a state
+	drift           atomics.Pointer[typedef.Drift] // as it was reported last
+	ledger          atomics.Pointer[Ledger]        // nil in most groups
+	comparable      atomic.Bool                    // the machine can be compared with others, see checksum.go
 	unloaded        atomic.Bool
 }
 
@@ -57,8 +58,8 @@ func (k *Kind) Evaluates() bool {
 // publishSettings is the part of publish that must be done before a caller gets its answer.
 func (p *published) publishSettings(s *rsm.State) {
 	p.time.Store(s.Time)
-	if p.config.Load() != s.Config || p.sealed.Load() != s.Sealed || p.rules.Load() != uint32(s.Rules) {
-		if p.config.Swap(s.Config) != s.Config {
+	if atomics.Load(&p.config) != s.Config || p.sealed.Load() != s.Sealed || p.rules.Load() != uint32(s.Rules) {
+		if atomics.Swap(&p.config, s.Config) != s.Config {
 			p.reconfigured.Store(true)
 		}
 		p.sealed.Store(s.Sealed)
@@ -72,8 +73,8 @@ func (p *published) publish(s *rsm.State) {
 		p.publishSettings(s)
 	}
 	now := Kind{Definition: s.Build.Definition(), Translates: s.Build.MayTranslate(), Object: s.IsObject(), Pristine: s.Pristine(), Behavior: s.Behavior, History: s.Object.KeepsHistory()}
-	if was := p.kind.Load(); was == nil || *was != now {
-		p.kind.Store(sharedKinds.Of(now))
+	if was := atomics.Load(&p.kind); was == nil || *was != now {
+		atomics.Store(&p.kind, sharedKinds.Of(now))
 	}
 	if bytes := int32(s.DroppableBytes()); bytes != p.droppable.Load() {
 		p.droppable.Store(bytes)
@@ -106,7 +107,7 @@ var lastTimerOperations atomic.Pointer[TimerOperations]
 
 // publishTimers is the part of publish for the timers.
 func (p *published) publishTimers(s *rsm.State) {
-	timers, was := &s.Timers, p.timerOperations.Load()
+	timers, was := &s.Timers, atomics.Load(&p.timerOperations)
 	mayHaveDue := timers.Len()+len(timers.Held()) > 0 || s.Build.Schema() != nil || s.Object.KeepsHistory()
 	hadDue := was != nil || p.nextTimer.Load()+p.trimDue.Load() != 0
 	if !mayHaveDue && !hadDue {
@@ -114,14 +115,14 @@ func (p *published) publishTimers(s *rsm.State) {
 	}
 	switch now := (TimerOperations{timers.Operations(), s.Unrunnable(), timers.Held(), timers.WaitingOperations()}); {
 	case len(now.All)+len(now.Held) == 0:
-		p.timerOperations.Store(nil)
+		atomics.Store(&p.timerOperations, nil)
 	case !now.equal(was):
 		last := lastTimerOperations.Load()
 		if !now.equal(last) {
 			last = new(now)
 			lastTimerOperations.Store(last)
 		}
-		p.timerOperations.Store(last)
+		atomics.Store(&p.timerOperations, last)
 	}
 	next := s.NextDue()
 	p.nextTimer.Store(next)
@@ -131,7 +132,7 @@ func (p *published) publishTimers(s *rsm.State) {
 
 // TimersWait reports whether some timers are held, or should be.
 func (p *published) TimersWait() bool {
-	t := p.timerOperations.Load()
+	t := atomics.Load(&p.timerOperations)
 	return t != nil && len(t.Held)+len(t.Unrunnable)+len(t.Waiting) > 0
 }
 
@@ -161,7 +162,7 @@ func (l *Ledger) Releases(it *protocol.Item) bool {
 var noLedger Ledger
 
 // Ledger returns what is published of the ledger.
-func (p *published) Ledger() *Ledger { return cmp.Or(p.ledger.Load(), &noLedger) }
+func (p *published) Ledger() *Ledger { return cmp.Or(atomics.Load(&p.ledger), &noLedger) }
 
 // publishLedger is the part of publish for the ledger.
 func (p *published) publishLedger(s *rsm.State) {
@@ -171,9 +172,9 @@ func (p *published) publishLedger(s *rsm.State) {
 		if now.Holder != was.Holder && !slices.Contains(was.Successors, now.Holder) {
 			next.Since, next.LockedAt = s.Index, s.Time
 		}
-		p.ledger.Store(next)
+		atomics.Store(&p.ledger, next)
 	}
-	if l := p.ledger.Load(); l != nil {
+	if l := atomics.Load(&p.ledger); l != nil {
 		counts := s.Ledger.Counts()
 		l.keys.Store(int32(counts.Keys))
 		l.messages.Store(int32(counts.Messages))
@@ -181,10 +182,10 @@ func (p *published) publishLedger(s *rsm.State) {
 }
 
 // Kind returns nil until there is a state.
-func (p *published) Kind() *Kind { return p.kind.Load() }
+func (p *published) Kind() *Kind { return atomics.Load(&p.kind) }
 
 // Config returns the group's configuration, nil before Begin.
-func (p *published) Config() *group.Config { return p.config.Load() }
+func (p *published) Config() *group.Config { return atomics.Load(&p.config) }
 
 // Reconfigured reports whether that has changed since the state was restored.
 func (p *published) Reconfigured() bool { return p.reconfigured.Load() }
@@ -208,7 +209,7 @@ func (p *published) TrimDue() int64 { return p.trimDue.Load() }
 func (p *published) TimerCount() int64 { return int64(p.timerCount.Load()) }
 
 // TimerOperations returns nil if there are no timers.
-func (p *published) TimerOperations() *TimerOperations { return p.timerOperations.Load() }
+func (p *published) TimerOperations() *TimerOperations { return atomics.Load(&p.timerOperations) }
 
 // RemoveAfter returns after how many ns without use the group ends, 0 for never.
 func (p *published) RemoveAfter() int64 { return p.removeAfter.Load() }
@@ -241,4 +242,4 @@ func (p *published) MayCoordinate() bool {
 }
 
 // ForgetDrift makes the next command or query report the drift again.
-func (p *published) ForgetDrift() { p.drift.Store(nil) }
+func (p *published) ForgetDrift() { atomics.Store(&p.drift, nil) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
@@ -25,10 +26,10 @@ import (
 // Queries answers the queries and watches of a member, and lists what is pending. Callers run them on their own goroutines.
 type Queries struct {
 	a            *Applier
-	slowQueries  slowCount                     // see stuck.go
-	largeResults atomic.Pointer[largeResults]  // nil in most groups
-	watched      atomic.Pointer[watch.Table]   // nil until a query is watched
-	former       atomic.Pointer[[]*formerLife] // nil until the group has lingered
+	slowQueries  slowCount                      // see stuck.go
+	largeResults atomics.Pointer[largeResults]  // nil in most groups
+	watched      atomics.Pointer[watch.Table]   // nil until a query is watched
+	former       atomics.Pointer[[]*formerLife] // nil until the group has lingered
 }
 
 // Read calls f, which must not wait, change the state or keep it. If a command runs for more than a moment, it returns ErrBusy instead.
@@ -169,7 +170,7 @@ type largeResults struct {
 // queryInTurn is queryMachine, which it lets wait if results are large.
 func (qs *Queries) queryInTurn(ctx context.Context, q typedef.Query) (result []byte, answered bool, err error) {
 	x, large := qs.a.node.Exec, &qs.largeResults
-	if l := large.Load(); l != nil && x.Monotonic() < l.until.Load() {
+	if l := atomics.Load(large); l != nil && x.Monotonic() < l.until.Load() {
 		began := qs.a.node.now()
 		limited, cancel := scheduler.WithTimeout(ctx, x, largeResultWait)
 		err := l.turn.Lock(limited, x)
@@ -182,10 +183,10 @@ func (qs *Queries) queryInTurn(ctx context.Context, q typedef.Query) (result []b
 		ctx = qs.waited(ctx, timing.Queue, began)
 	}
 	if result, answered, err = qs.queryMachine(ctx, q); len(result) > LargeResult {
-		if large.Load() == nil {
-			large.CompareAndSwap(nil, &largeResults{turn: scheduler.NewLock()})
+		if atomics.Load(large) == nil {
+			atomics.CompareAndSwap(large, nil, &largeResults{turn: scheduler.NewLock()})
 		}
-		large.Load().until.Store(x.Monotonic() + int64(largeResultsFor))
+		atomics.Load(large).until.Store(x.Monotonic() + int64(largeResultsFor))
 	}
 	return result, answered, err
 }

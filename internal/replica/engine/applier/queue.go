@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
@@ -54,7 +55,7 @@ const maxPutOff, maxPutOffBytes = 16, 128 << 10
 
 // isUnobserved reports whether nothing waits for the entries of an object.
 func (a *Applier) isUnobserved() bool {
-	return a.hooks == nil && !a.isAwaited && a.Queries.watched.Load() == nil && a.IsObject()
+	return a.hooks == nil && !a.isAwaited && atomics.Load(&a.Queries.watched) == nil && a.IsObject()
 }
 
 // Resume applies the entries that Commit has put off. The result is like that of Commit.
@@ -184,7 +185,7 @@ func (a *Applier) applyChunks(tasks []task) {
 			a.events.Failed(err)
 			return
 		}
-		a.Queries.watched.Load().Applied()
+		atomics.Load(&a.Queries.watched).Applied()
 		if a.state.Index != index || a.leading != leading {
 			a.Leadership.tellErrands()
 		}

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -13,7 +14,7 @@ import (
 // newFollower returns an applier that counts as that of an object, for as long as it gets only empty entries.
 func newFollower(t *testing.T) *byHand {
 	a := newByHand(t, store.OpenMemory(""))
-	a.kind.Store(&Kind{Object: true})
+	atomics.Store(&a.kind, &Kind{Object: true})
 	return a
 }
 
@@ -60,7 +61,7 @@ func TestNothingIsPutOffThatSomebodyWaitsFor(t *testing.T) {
 		t.Error("a state machine puts off its entries")
 	}
 	watched := newFollower(t)
-	watched.Queries.watched.Store(watch.New(watch.Config{}))
+	atomics.Store(&watched.Queries.watched, watch.New(watch.Config{}))
 	if watched.follow(true) != 0 {
 		t.Error("a watched object puts off its entries")
 	}

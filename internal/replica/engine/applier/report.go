@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
@@ -59,10 +60,10 @@ func (a *Applier) reportUnknownFields() {
 // reportDrift records how the stored object differs from the type. The caller holds machineMu.
 func (a *Applier) reportDrift() {
 	drift := a.state.Object.Drift()
-	if a.drift.Load() == drift && (drift != nil || !a.node.Troubles.Any()) {
+	if atomics.Load(&a.drift) == drift && (drift != nil || !a.node.Troubles.Any()) {
 		return
 	}
-	a.drift.Store(drift)
+	atomics.Store(&a.drift, drift)
 	var refused, carried string
 	switch {
 	case drift == nil:

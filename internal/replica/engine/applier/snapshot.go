@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 )
@@ -61,7 +62,7 @@ func (sn *Snapshots) snapshotWhenDue() {
 		sn.snapshotOrWait(nil)
 		return
 	}
-	c := sn.a.config.Load()
+	c := atomics.Load(&sn.a.config)
 	limit := min(max(sn.snapshotSize.Load()*int64(c.SnapshotFactor), c.SnapshotLeast), c.SnapshotMost)
 	if sn.a.spec.Group.IsCatalog() {
 		limit = min(limit, longestCatalogLog)

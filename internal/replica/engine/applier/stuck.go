@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 )
 
@@ -33,8 +34,8 @@ func (o *applyOwner) Stuck(c watchdog.Call) func() {
 	if c.Kind == watchdog.Hook {
 		return nil // commands wait for hooks, and queries do not
 	}
-	o.stuck.Store(&c)
-	return func() { o.stuck.Store(nil) }
+	atomics.Store(&o.stuck, &c)
+	return func() { atomics.Store(&o.stuck, nil) }
 }
 
 // savingOwner is an applier as the owner of a snapshot worker's slot.
@@ -46,8 +47,8 @@ func (o *savingOwner) Stuck(c watchdog.Call) func() {
 	if c.Kind == watchdog.Waiting {
 		return nil // for the disk
 	}
-	o.stuckSaving.Store(&c)
-	return func() { o.stuckSaving.Store(nil) }
+	atomics.Store(&o.stuckSaving, &c)
+	return func() { atomics.Store(&o.stuckSaving, nil) }
 }
 
 // slowCount is the owner of slots whose goroutines belong to callers.
@@ -61,7 +62,7 @@ func (n *slowCount) Slow() func() {
 func (*slowCount) Stuck(watchdog.Call) func() { return nil }
 
 // Busy returns an error while the member's apply worker is stuck.
-func (a *Applier) Busy() error { return BusyWith(a.spec.Name, a.stuck.Load()) }
+func (a *Applier) Busy() error { return BusyWith(a.spec.Name, atomics.Load(&a.stuck)) }
 
 // BusyWith returns the error for a group whose call is stuck, or nil if c is nil.
 func BusyWith(name string, c *watchdog.Call) error {
@@ -83,7 +84,7 @@ func (a *Applier) UntilStuck(ctx context.Context) (context.Context, context.Canc
 	patient := time.Now().Add(capturePatience * a.node.StuckAfter)
 	var look func()
 	look = func() {
-		c := cmp.Or(a.stuck.Load(), a.stuckSaving.Load())
+		c := cmp.Or(atomics.Load(&a.stuck), atomics.Load(&a.stuckSaving))
 		if c != nil && (c.Kind != watchdog.Snapshot && c.Kind != watchdog.Restore || time.Now().After(patient)) {
 			cancel(BusyWith(a.spec.Name, c))
 		} else if ctx.Err() == nil {
@@ -148,7 +149,7 @@ func (f OnStuck) Stuck(c watchdog.Call) func() {
 }
 
 // Stuck returns the call in which the apply worker is stuck, or nil.
-func (a *Applier) Stuck() *watchdog.Call { return a.stuck.Load() }
+func (a *Applier) Stuck() *watchdog.Call { return atomics.Load(&a.stuck) }
 
 // StuckSaving reports whether a snapshot worker is stuck in the machine.
-func (a *Applier) StuckSaving() bool { return a.stuckSaving.Load() != nil }
+func (a *Applier) StuckSaving() bool { return atomics.Load(&a.stuckSaving) != nil }

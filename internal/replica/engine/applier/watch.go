@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 	"weak"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
@@ -19,13 +19,13 @@ import (
 
 // Poll is watch.Table.Poll for the member's state. Only the event loop calls it.
 func (qs *Queries) Poll(query []byte, known watch.Known, left func() error, done func(watch.Answer, error)) {
-	t := qs.watched.Load()
+	t := atomics.Load(&qs.watched)
 	if t == nil { // few groups are watched
 		t = watch.New(watch.Config{
 			Name: qs.a.spec.Name, Exec: qs.a.node.Exec, Now: qs.a.node.Now, Memory: qs.a.node.Watched, Go: qs.a.node.Go,
 			Query: qs.queryWatched,
 		})
-		qs.watched.Store(t)
+		atomics.Store(&qs.watched, t)
 	}
 	t.Poll(query, known, left, done)
 }
@@ -72,25 +72,27 @@ var ErrLifeEnded = errors.New("the group has just ended")
 
 // formerLife is what watchers need of a life that has ended.
 type formerLife struct {
-	index uint64                    // of the entry that ended it
-	last  atomic.Pointer[rsm.State] // nil after lastStateTime
+	index uint64                     // of the entry that ended it
+	last  atomics.Pointer[rsm.State] // nil after lastStateTime
 }
 
 // formerLives returns the lives that have ended last, the oldest first.
-func (qs *Queries) formerLives() []*formerLife { return *cmp.Or(qs.former.Load(), new([]*formerLife)) }
+func (qs *Queries) formerLives() []*formerLife {
+	return *cmp.Or(atomics.Load(&qs.former), new([]*formerLife))
+}
 
 // endLife runs on the apply worker. The polls that wait are repeated, and then answered by tellLast.
 func (qs *Queries) endLife(last *rsm.State) {
 	former := &formerLife{index: last.Index}
-	former.last.Store(last)
+	atomics.Store(&former.last, last)
 	lives := qs.formerLives()
 	lives = append(slices.Clone(lives[max(0, len(lives)+1-maxFormerLives):]), former)
-	qs.former.Store(&lives)
-	qs.watched.Load().Fail(ErrLifeEnded)
+	atomics.Store(&qs.former, &lives)
+	atomics.Load(&qs.watched).Fail(ErrLifeEnded)
 	kept := weak.Make(former) // the member may be unloaded earlier
 	qs.a.node.Exec.AfterFunc(lastStateTime, func() {
 		if former := kept.Value(); former != nil {
-			former.last.Store(nil)
+			atomics.Store(&former.last, nil)
 		}
 	})
 }
@@ -106,7 +108,7 @@ func (qs *Queries) PollsEnded(query []byte, known watch.Known, done func(watch.A
 	watched := own >= 0 && known.Sum != [16]byte{}
 	var last *rsm.State
 	if watched {
-		last = lives[own].last.Load()
+		last = atomics.Load(&lives[own].last)
 	}
 	switch {
 	case last != nil:
@@ -134,4 +136,4 @@ func (qs *Queries) tellLast(last *rsm.State, query []byte, known watch.Known) (a
 }
 
 // Watched returns nil until a query is watched.
-func (qs *Queries) Watched() *watch.Table { return qs.watched.Load() }
+func (qs *Queries) Watched() *watch.Table { return atomics.Load(&qs.watched) }

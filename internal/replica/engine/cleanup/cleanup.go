@@ -57,7 +57,7 @@ func (t *Table) open(g ident.GroupID) *Record {
 		t.groups = make(map[ident.GroupID]*Record)
 	}
 	r = &Record{Group: g}
-	r.ticket = t.due.Add(r, duequeue.Never)
+	r.ticket = duequeue.Add(&t.due, r, duequeue.Never)
 	t.groups[g] = r
 	return r
 }
@@ -72,7 +72,7 @@ func (t *Table) Add(g ident.GroupID, ids []group.CommandID, due int64) {
 		return
 	}
 	if len(r.receipts) == 0 {
-		t.due.Move(r.ticket, due)
+		duequeue.Move(&t.due, r.ticket, due)
 	}
 	r.receipts = append(r.receipts, ids...)
 	t.receipts += len(ids)
@@ -85,7 +85,7 @@ func (t *Table) Expect(g ident.GroupID, expires int64) {
 		return
 	}
 	if r.Expires = expires; len(r.receipts) == 0 {
-		t.due.Move(r.ticket, expires)
+		duequeue.Move(&t.due, r.ticket, expires)
 	}
 }
 
@@ -98,15 +98,15 @@ func (t *Table) Pop(r *Record, n int) {
 }
 
 // First returns the record that is due first, if it is due by now. The caller must postpone or remove it.
-func (t *Table) First(now int64) (r *Record, due bool) { return t.due.First(now) }
+func (t *Table) First(now int64) (r *Record, due bool) { return duequeue.First(&t.due, now) }
 
 // Postpone makes a group due at another time.
-func (t *Table) Postpone(r *Record, until int64) { t.due.Move(r.ticket, until) }
+func (t *Table) Postpone(r *Record, until int64) { duequeue.Move(&t.due, r.ticket, until) }
 
 // Remove forgets a group.
 func (t *Table) Remove(r *Record) {
 	t.receipts -= len(r.receipts)
-	t.due.Remove(r.ticket)
+	duequeue.Remove(&t.due, r.ticket)
 	delete(t.groups, r.Group)
 	if len(t.groups) == 0 {
 		t.groups = nil // a map never shrinks

@@ -11,6 +11,8 @@ const Never = math.MaxInt64
 
 // Queue is a heap by due time. The times are inline, and each entry has four children, so that few cache lines are read. The items are not
 // touched: each would be a cache miss. The zero value is empty.
+//
+// It has functions in place of methods, which every package that can reach a Queue would compile again.
 type Queue[T any] struct {
 	heap  []entry
 	slots []slot[T] // by ticket
@@ -31,21 +33,21 @@ type slot[T any] struct {
 }
 
 // Len returns the number of items.
-func (q *Queue[T]) Len() int { return len(q.heap) }
+func Len[T any](q *Queue[T]) int { return len(q.heap) }
 
 // Item returns the item at a position below Len.
-func (q *Queue[T]) Item(position int) T { return q.slots[q.heap[position].ticket].item }
+func Item[T any](q *Queue[T], position int) T { return q.slots[q.heap[position].ticket].item }
 
 // First returns the item that is due first, if it is due by now.
-func (q *Queue[T]) First(now int64) (item T, due bool) {
+func First[T any](q *Queue[T], now int64) (item T, due bool) {
 	if len(q.heap) == 0 || q.heap[0].at > now {
 		return item, false
 	}
-	return q.Item(0), true
+	return Item(q, 0), true
 }
 
 // Add adds an item that is due at a time.
-func (q *Queue[T]) Add(item T, at int64) Ticket {
+func Add[T any](q *Queue[T], item T, at int64) Ticket {
 	n := uint32(len(q.slots))
 	if last := len(q.free) - 1; last >= 0 {
 		n, q.free = q.free[last], q.free[:last]
@@ -54,18 +56,18 @@ func (q *Queue[T]) Add(item T, at int64) Ticket {
 	}
 	q.slots[n] = slot[T]{item, int32(len(q.heap))}
 	q.heap = append(withRoom(q.heap), entry{})
-	q.Move(Ticket(n), at)
+	Move(q, Ticket(n), at)
 	return Ticket(n)
 }
 
 // Remove removes an item.
-func (q *Queue[T]) Remove(t Ticket) {
+func Remove[T any](q *Queue[T], t Ticket) {
 	last, position := len(q.heap)-1, q.slots[t].position
 	e := q.heap[last]
 	q.heap, q.slots[t], q.free = q.heap[:last], slot[T]{}, append(q.free, uint32(t))
 	if e.ticket != t {
 		q.slots[e.ticket].position = position
-		q.Move(e.ticket, e.at)
+		Move(q, e.ticket, e.at)
 	}
 	if last == 0 {
 		*q = Queue[T]{}
@@ -75,7 +77,7 @@ func (q *Queue[T]) Remove(t Ticket) {
 }
 
 // Move gives an item another time.
-func (q *Queue[T]) Move(t Ticket, at int64) {
+func Move[T any](q *Queue[T], t Ticket, at int64) {
 	heap, i := q.heap, int(q.slots[t].position)
 	for {
 		next := (i - 1) / 4
@@ -106,6 +108,6 @@ func withRoom[T any](s []T) []T {
 }
 
 // Holds reports whether a ticket with a time is at a position, and in order there.
-func (q *Queue[T]) Holds(position int, t Ticket, at int64) bool {
+func Holds[T any](q *Queue[T], position int, t Ticket, at int64) bool {
 	return q.heap[position] == entry{at, t} && int(q.slots[t].position) == position && at >= q.heap[(position-1)/4].at
 }

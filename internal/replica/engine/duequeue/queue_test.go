@@ -20,29 +20,29 @@ func TestDueQueueReturnsTheEarliest(t *testing.T) {
 		for _, at := range rapid.SliceOfN(rapid.Int64Range(-1, 50), 1, 200).Draw(t, "times") {
 			if at >= 0 && (at%3 != 0 || len(all) == 0) {
 				all = append(all, &queuedNumber{at: at})
-				all[len(all)-1].ticket = q.Add(all[len(all)-1], at)
+				all[len(all)-1].ticket = Add(&q, all[len(all)-1], at)
 			} else if len(all) > 0 {
 				i := rapid.IntRange(0, len(all)-1).Draw(t, "item")
 				if n := all[i]; at%2 == 0 {
 					n.at = at
-					q.Move(n.ticket, at)
+					Move(&q, n.ticket, at)
 				} else {
-					q.Remove(n.ticket)
+					Remove(&q, n.ticket)
 					all = append(all[:i], all[i+1:]...)
 				}
 			}
 		}
 		last := int64(0)
 		for range all {
-			n, due := q.First(Never)
-			if _, early := q.First(n.at - 1); !due || early || n.at < last {
+			n, due := First(&q, Never)
+			if _, early := First(&q, n.at-1); !due || early || n.at < last {
 				t.Fatalf("%+v follows %d", n, last)
 			}
 			last = n.at
-			q.Remove(n.ticket)
+			Remove(&q, n.ticket)
 		}
-		if q.Len() > 0 {
-			t.Fatalf("%d are left", q.Len())
+		if Len(&q) > 0 {
+			t.Fatalf("%d are left", Len(&q))
 		}
 	})
 }

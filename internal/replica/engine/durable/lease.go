@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // Lease has the settings on which a lease depends. It is zero for a group without a lease.
@@ -27,14 +28,14 @@ func LeaseOf(c group.Config) Lease {
 }
 
 // ChangedLease returns Record.Lease.
-func (m *Member) ChangedLease() *Lease { return m.lease.Load() }
+func (m *Member) ChangedLease() *Lease { return atomics.Load(&m.lease) }
 
 // SetChangedLease sets Record.Lease for the next SaveRecord.
-func (m *Member) SetChangedLease(l *Lease) { m.lease.Store(l) }
+func (m *Member) SetChangedLease(l *Lease) { atomics.Store(&m.lease, l) }
 
 // WithLease returns the configuration with which the member's core starts: the group's first one, with the lease that the record has.
 func (m *Member) WithLease(first group.Config) group.Config {
-	switch l := m.lease.Load(); {
+	switch l := atomics.Load(&m.lease); {
 	case l == nil:
 	case l.Drift == 0:
 		first.LeaseDrift = 0

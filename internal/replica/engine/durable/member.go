@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/intern"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -18,11 +19,11 @@ type Member struct {
 
 	lastVote Vote // as in voted
 	// voted is the newest vote that went to the log, and savedVote that of the newest snapshot. The log can be deleted while they are equal.
-	voted, savedVote atomic.Pointer[Vote]
-	mark             atomic.Pointer[StoredMark] // the newest one
-	differs          atomic.Pointer[string]     // see Record.Differs
-	lease            atomic.Pointer[Lease]      // see Record.Lease
-	damaged          atomic.Bool                // the snapshot is
+	voted, savedVote atomics.Pointer[Vote]
+	mark             atomics.Pointer[StoredMark] // the newest one
+	differs          atomics.Pointer[string]     // see Record.Differs
+	lease            atomics.Pointer[Lease]      // see Record.Lease
+	damaged          atomic.Bool                 // the snapshot is
 
 	mu         sync.Mutex // held while the store is written for this member
 	destroyed  bool       // nothing may be written any more
@@ -38,13 +39,13 @@ var (
 // Init begins with what a record says. spec is the caller's copy of its Spec.
 func (m *Member) Init(d *Disk, spec *Spec, r *Record) {
 	m.disk, m.spec = d, spec
-	m.differs.Store(r.Differs)
-	m.lease.Store(r.Lease)
-	m.voted.Store(&noVote)
-	m.savedVote.Store(&noVote)
-	m.mark.Store(&noMark)
+	atomics.Store(&m.differs, r.Differs)
+	atomics.Store(&m.lease, r.Lease)
+	atomics.Store(&m.voted, &noVote)
+	atomics.Store(&m.savedVote, &noVote)
+	atomics.Store(&m.mark, &noMark)
 	if r.Idle != 0 {
-		m.mark.Store(&StoredMark{IdleMark{r.Idle, *cmp.Or(r.Due, new(store.Due))}, true})
+		atomics.Store(&m.mark, &StoredMark{IdleMark{r.Idle, *cmp.Or(r.Due, new(store.Due))}, true})
 	}
 }
 
@@ -65,8 +66,8 @@ func (m *Member) Recover(start *consensus.Start, small *SmallSnapshot, unlogged 
 		start.Snapshot = consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: c, ConfigIndex: s.ConfigIndex}
 		start.State = consensus.HardState{Term: s.VoteTerm, Vote: consensus.MemberID(s.Vote), Commit: s.Index}
 		start.LastIndex, m.storedUpTo = s.Index, s.Index
-		m.savedVote.Store(sharedVotes.Of(Vote{s.VoteTerm, consensus.MemberID(s.Vote)}))
-		m.mark.Store(new(NewerMark(m.mark.Load().IdleMark, &s)))
+		atomics.Store(&m.savedVote, sharedVotes.Of(Vote{s.VoteTerm, consensus.MemberID(s.Vote)}))
+		atomics.Store(&m.mark, new(NewerMark(atomics.Load(&m.mark).IdleMark, &s)))
 	} else if !m.spec.Loaded { // else it has nothing until it gets a snapshot
 		start.Snapshot, start.State, start.LastIndex = m.spec.InitialMeta(), consensus.HardState{Term: 1, Commit: 1}, 1
 	}
@@ -118,7 +119,7 @@ func VoteOf(s consensus.HardState) Vote { return Vote{s.Term, s.Vote} }
 func (m *Member) NoteVote(s consensus.HardState) {
 	if v := VoteOf(s); v != m.lastVote {
 		m.lastVote = v
-		m.voted.Store(sharedVotes.Of(v))
+		atomics.Store(&m.voted, sharedVotes.Of(v))
 	}
 }
 
@@ -132,8 +133,8 @@ func (m *Member) SaveRecord(fenced func() uint64) error {
 	if len(m.spec.InitialVoters) == 0 {
 		return fmt.Errorf("group %q: the member's record could not be read: %w", m.spec.Name, store.ErrCorrupt)
 	}
-	mark := m.mark.Load()
-	r := Record{Spec: *m.spec, Fenced: fenced(), Differs: m.differs.Load(), Idle: mark.Index, Lease: m.lease.Load()}
+	mark := atomics.Load(&m.mark)
+	r := Record{Spec: *m.spec, Fenced: fenced(), Differs: m.Differs(), Idle: mark.Index, Lease: atomics.Load(&m.lease)}
 	if mark.Due.Time != 0 {
 		r.Due = &mark.Due
 	}
@@ -142,28 +143,28 @@ func (m *Member) SaveRecord(fenced func() uint64) error {
 
 // SaveIdle is SaveRecord with another mark.
 func (m *Member) SaveIdle(mark IdleMark, fenced func() uint64) error {
-	before := m.mark.Swap(&StoredMark{mark, true})
+	before := atomics.Swap(&m.mark, &StoredMark{mark, true})
 	err := m.SaveRecord(fenced)
 	if err != nil {
-		m.mark.Store(before)
+		atomics.Store(&m.mark, before)
 	}
 	return err
 }
 
 // Mark returns the newest mark on disk.
-func (m *Member) Mark() StoredMark { return *m.mark.Load() }
+func (m *Member) Mark() StoredMark { return *atomics.Load(&m.mark) }
 
 // Voted returns the newest vote that went to the log.
-func (m *Member) Voted() Vote { return *m.voted.Load() }
+func (m *Member) Voted() Vote { return *atomics.Load(&m.voted) }
 
 // SavedVote returns the vote in the newest snapshot.
-func (m *Member) SavedVote() Vote { return *m.savedVote.Load() }
+func (m *Member) SavedVote() Vote { return *atomics.Load(&m.savedVote) }
 
 // Differs returns why the member was stopped for good, or nil.
-func (m *Member) Differs() *string { return m.differs.Load() }
+func (m *Member) Differs() *string { return atomics.Load(&m.differs) }
 
 // SetDiffers sets that reason for the next SaveRecord.
-func (m *Member) SetDiffers(why string) { m.differs.Store(&why) }
+func (m *Member) SetDiffers(why string) { atomics.Store(&m.differs, &why) }
 
 // Destroy deletes the record, the snapshot and the rows. Later writes fail with ErrDestroyed, also after an error.
 func (m *Member) Destroy() error {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -96,9 +97,9 @@ func (m *Member) commitLocked(s Written, meta consensus.SnapshotMeta, voted Vote
 	header := s.Header(meta, voted)
 	committed := func(err error) {
 		if err == nil {
-			m.savedVote.Store(&voted)
+			atomics.Store(&m.savedVote, &voted)
 			if header.Idle {
-				m.mark.Store(&StoredMark{IdleMark: s.Mark})
+				atomics.Store(&m.mark, &StoredMark{IdleMark: s.Mark})
 			}
 		}
 		m.mu.Unlock()

@@ -4,8 +4,7 @@
 // leave their idle marks true, see logentry.Passive. So the agenda still knows when to look at them, and a start leaves them on disk. If memory is short,
 // the leader then leaves with the same tail, and no member writes a snapshot.
 //
-// Tails is the node's share of that, and any goroutine may use it. A Loop belongs to one event loop. M is the type of a loaded member, which this
-// package never looks at.
+// Tails is the node's share of that, and any goroutine may use it. A Loop belongs to one event loop.
 package followers
 
 import (
@@ -60,8 +59,8 @@ type Write struct {
 }
 
 // A Loop drives the unloaded followers of one event loop.
-type Loop[M any] struct {
-	Tails  *Tails[M]
+type Loop struct {
+	Tails  *Tails
 	Driver Driver
 
 	message  consensus.Message // that is being stepped
@@ -70,7 +69,7 @@ type Loop[M any] struct {
 }
 
 // Step lets an unloaded member take a message, and returns false if it cannot.
-func (l *Loop[M]) Step(g ident.GroupID, from ident.NodeID, body []byte) bool {
+func (l *Loop) Step(g ident.GroupID, from ident.NodeID, body []byte) bool {
 	t, msg := l.Tails, &l.message
 	clear(msg.Entries)
 	if msg.Decode(body) != nil || msg.Snapshot != nil {
@@ -132,7 +131,7 @@ func readPassive(msg *consensus.Message) (all logentry.Passive, ok bool) {
 }
 
 // Appended acknowledges a write that is durable.
-func (l *Loop[M]) Appended(w Write, durable bool) {
+func (l *Loop) Appended(w Write, durable bool) {
 	t := l.Tails
 	if f, last := t.Members.Appended(w.Append, durable, t.Memory.UnloadedEarly()); last != 0 {
 		l.carryOut(w.Group, w.leader, w.member, &f)
@@ -141,7 +140,7 @@ func (l *Loop[M]) Appended(w Write, durable bool) {
 }
 
 // carryOut sends the reply of an unloaded follower, and writes its commit index. Nothing waits for that.
-func (l *Loop[M]) carryOut(g ident.GroupID, leader ident.NodeID, member consensus.MemberID, f *residency.Followed) {
+func (l *Loop) carryOut(g ident.GroupID, leader ident.NodeID, member consensus.MemberID, f *residency.Followed) {
 	if f.State != nil {
 		l.Driver.Batch().Append(durable.LogKey(store.Key{Group: g, Member: ident.MemberID(member)}), f.State, nil)
 	}
@@ -151,7 +150,7 @@ func (l *Loop[M]) carryOut(g ident.GroupID, leader ident.NodeID, member consensu
 }
 
 // AskForCommits loads the followers that have waited too long for the news of a commit. It runs at each tick.
-func (l *Loop[M]) AskForCommits() {
+func (l *Loop) AskForCommits() {
 	for len(l.open) > 0 && l.open[0].until <= l.Driver.Now() {
 		e, v := l.open[0], l.Tails.Members.View()
 		waits := v.AwaitsCommit(e.group, e.index)

@@ -15,8 +15,8 @@ import (
 )
 
 // Tails limits the tails of a node's unloaded members. Set its exported fields before the first use.
-type Tails[M any] struct {
-	Members   *residency.Table[M]
+type Tails struct {
+	Members   *residency.Table
 	Memory    *residency.Memory
 	Peers     *liveness.Peers
 	Log       *wal.Log
@@ -32,17 +32,17 @@ type Tails[M any] struct {
 	most atomic.Int64 // how many unloaded members may have a tail now
 }
 
-func (t *Tails[M]) hasRoom() bool { return t.Members.Tails() < t.most.Load() }
+func (t *Tails) hasRoom() bool { return t.Members.Tails() < t.most.Load() }
 
 // allAreUp reports whether a message comes from the process that is known to lead, and no voter's node is down. While a node is down, the members must
 // remember that it lacks entries.
-func (t *Tails[M]) allAreUp(u *residency.Unloaded, from ident.NodeID) bool {
+func (t *Tails) allAreUp(u *residency.Unloaded, from ident.NodeID) bool {
 	voters := t.Peers.Tally(u.AppendVoters(make([]consensus.Member, 0, 9)))
 	return from == u.Common.LeaderNode && t.Peers.Runs(from, u.Common.LeaderBoot) && voters.Up == voters.All
 }
 
 // Sweep loads some members with tails, so that they take snapshots. It hurries if the tails need too much memory or disk. It runs with each heartbeat.
-func (t *Tails[M]) Sweep() {
+func (t *Tails) Sweep() {
 	most := t.Memory.MostTails(t.Log.Volume())
 	if t.Log.Tight() {
 		most = 0
@@ -82,7 +82,9 @@ func mayHaveTail(a *applier.Applier) bool {
 
 // LeaderKeepsTail reports whether a leader that makes room after a call may do without a snapshot, as its followers do. The idle mark on its disk must
 // still be true, which it is unless the group has become due earlier. mark is the one that a snapshot would have.
-func (t *Tails[M]) LeaderKeepsTail(core *consensus.Core, a *applier.Applier, disk *durable.Member, mark durable.IdleMark) bool {
+func (t *Tails) LeaderKeepsTail(
+	core *consensus.Core, a *applier.Applier, disk *durable.Member, mark durable.IdleMark,
+) bool {
 	if !mayHaveTail(a) || !t.hasRoom() || disk.Damaged() || a.Reconfigured() {
 		return false
 	}

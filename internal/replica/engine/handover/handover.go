@@ -9,10 +9,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
@@ -37,7 +37,7 @@ var ErrAborted = errors.New("the leadership was not transferred: the new leader 
 // A Handover is the state of one member.
 type Handover struct {
 	transfer  *transferWait
-	handovers atomic.Pointer[handovers] // nil in most groups
+	handovers atomics.Pointer[handovers] // nil in most groups
 }
 
 // transferWait is a caller that waits for a transfer of leadership.
@@ -60,10 +60,10 @@ type handovers struct {
 }
 
 func (ho *Handover) own() *handovers {
-	if ho.handovers.Load() == nil {
-		ho.handovers.CompareAndSwap(nil, new(handovers))
+	if atomics.Load(&ho.handovers) == nil {
+		atomics.CompareAndSwap(&ho.handovers, nil, new(handovers))
 	}
-	return ho.handovers.Load()
+	return atomics.Load(&ho.handovers)
 }
 
 // Transfer starts a transfer for a caller. Unless the core refuses it, Check or Fail calls done later.

@@ -14,16 +14,16 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 // A Table is safe for concurrent use.
 type Table struct {
 	here ident.NodeID
-	view atomic.Pointer[View]
+	view atomics.Pointer[View]
 
 	mu       sync.Mutex
 	peers    map[ident.NodeID]*peer
@@ -50,12 +50,12 @@ type peer struct {
 // New returns the table of a node.
 func New(here ident.NodeID) *Table {
 	t := &Table{here: here, peers: make(map[ident.NodeID]*peer)}
-	t.view.Store(new(View))
+	atomics.Store(&t.view, new(View))
 	return t
 }
 
 // View returns what the last Check has found. It takes no lock.
-func (t *Table) View() *View { return t.view.Load() }
+func (t *Table) View() *View { return atomics.Load(&t.view) }
 
 const (
 	// A process that sends two heartbeats more than lateBeat apart has been waiting for a CPU. That excuses late heartbeats for busyFor.
@@ -201,7 +201,7 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 	v.note(t.here, t.troubles)
 	v.sort()
 	v.outlier = t.isOutlier(v.links)
-	t.view.Store(v)
+	atomics.Store(&t.view, v)
 }
 
 func (t *Table) isOutlier(links []Link) bool {

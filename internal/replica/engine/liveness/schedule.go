@@ -88,9 +88,9 @@ func (s *Schedule[M]) Set(m M, p *Place, next Pace) (rests bool) {
 	p.pace = next
 	switch {
 	case was < Halted && next >= Halted:
-		p.dueAt, p.ticket = duequeue.Never, s.members.Add(m, duequeue.Never)
+		p.dueAt, p.ticket = duequeue.Never, duequeue.Add(&s.members, m, duequeue.Never)
 	case was >= Halted && next < Halted:
-		s.members.Remove(p.ticket)
+		duequeue.Remove(&s.members, p.ticket)
 	}
 	switch {
 	case next == Ticking:
@@ -123,18 +123,18 @@ func (s *Schedule[M]) SleepsEarly(p *Place) bool {
 }
 
 // Len returns the number of members.
-func (s *Schedule[M]) Len() int { return s.members.Len() }
+func (s *Schedule[M]) Len() int { return duequeue.Len(&s.members) }
 
 // At returns the member at a position below Len.
-func (s *Schedule[M]) At(position int) M { return s.members.Item(position) }
+func (s *Schedule[M]) At(position int) M { return duequeue.Item(&s.members, position) }
 
 // First returns the member that must be visited first, if that is due by now.
-func (s *Schedule[M]) First(now int64) (M, bool) { return s.members.First(now) }
+func (s *Schedule[M]) First(now int64) (M, bool) { return duequeue.First(&s.members, now) }
 
 // VisitAt sets the time of a member's next visit.
 func (s *Schedule[M]) VisitAt(p *Place, at int64) {
 	p.dueAt = at
-	s.members.Move(p.ticket, at)
+	duequeue.Move(&s.members, p.ticket, at)
 }
 
 // VisitBy makes sure that a member is visited no later than at a time. Most calls only put that time off. Then the member keeps its place in the
@@ -147,7 +147,7 @@ func (s *Schedule[M]) VisitBy(p *Place, at int64) {
 
 // Holds reports whether the member at a position is rightly there.
 func (s *Schedule[M]) Holds(position int, p *Place) bool {
-	return p.pace >= Halted && s.members.Holds(position, p.ticket, p.dueAt)
+	return p.pace >= Halted && duequeue.Holds(&s.members, position, p.ticket, p.dueAt)
 }
 
 // Turns spreads work that is due at once over the following ticks.

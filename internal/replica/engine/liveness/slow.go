@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // Each node compares its vitals with those of its peers, and says in its heartbeats whether it is slow. A slow node hands over its
@@ -132,7 +134,7 @@ func (v verdict) after(now int64, seen Slowness) verdict {
 // Speed is what a node keeps to judge its own speed.
 type Speed struct {
 	pause    atomic.Int64 // the longest delay of a tick since the last heartbeat
-	slowness atomic.Pointer[Slowness]
+	slowness atomics.Pointer[Slowness]
 	meter    meter // only Judge uses it and the verdict
 	verdict  verdict
 }
@@ -145,9 +147,9 @@ func (s *Speed) Judge(sums Totals, peers []Vitals, network Slowness) (Slowness, 
 	own := s.meter.add(sums, time.Duration(s.pause.Swap(0)))
 	s.verdict = s.verdict.after(sums.At, cmp.Or(compare(own, peers, s.verdict.Cause != NotSlow), network))
 	is := s.verdict.Slowness
-	s.slowness.Store(&is)
+	atomics.Store(&s.slowness, &is)
 	return is, own
 }
 
 // Slowness returns the last verdict.
-func (s *Speed) Slowness() Slowness { return *cmp.Or(s.slowness.Load(), &Slowness{}) }
+func (s *Speed) Slowness() Slowness { return *cmp.Or(atomics.Load(&s.slowness), &Slowness{}) }

@@ -6,12 +6,12 @@ import (
 
 // A Grant allows one linearizable query to be answered from the local state. Ask engine.Calls.Holds after the answer is
 // computed.
-type Grant[M any] struct {
+type Grant struct {
 	// Any member that has applied Index may also answer the query, at any later time.
 	Index uint64
 	// LeaseUntil is the monotonic time at which a grant under a lease ends, 0 if a quorum was asked.
 	LeaseUntil int64
-	Member     *M // that gave the grant
+	Member     any // that gave the grant
 	Term       uint64
 	Waits      Waits
 }
@@ -50,7 +50,7 @@ type Waits struct {
 }
 
 // waits returns those of a round that is granted now.
-func (r *round[M, E]) waits(now int64) Waits {
+func (r *round) waits(now int64) Waits {
 	return Waits{
 		At: now, Quorum: time.Duration(r.allowedAt - r.began), Applied: time.Duration(now - r.allowedAt),
 		Locked: r.lockedAt != 0,
@@ -58,8 +58,8 @@ func (r *round[M, E]) waits(now int64) Waits {
 }
 
 // AfterWaiting makes the grant that done gets include the nanoseconds for which the query has waited for its member's load or event loop.
-func AfterWaiting[M any](nanos int64, done func(Grant[M], error)) func(Grant[M], error) {
-	return func(g Grant[M], err error) {
+func AfterWaiting(nanos int64, done func(Grant, error)) func(Grant, error) {
+	return func(g Grant, err error) {
 		g.Waits.Early += time.Duration(nanos)
 		done(g, err)
 	}

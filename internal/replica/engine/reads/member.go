@@ -16,8 +16,8 @@ import (
 )
 
 // Member is what the rounds need of their member. Each call gets it as an argument, so that Rounds stays small.
-type Member[M any] interface {
-	Grantor() *M  // for Grant.Member
+type Member interface {
+	Grantor() any // for Grant.Member
 	Name() string // of the group
 	Core() Core
 	Now() int64 // monotonic

@@ -11,7 +11,7 @@ import (
 
 // leader is a Member and its Core. It has committed and applied the first five entries.
 type leader struct {
-	rounds                Rounds[leader, int]
+	rounds                Rounds
 	ledger                applier.Ledger
 	last, commit, applied uint64
 	catalog               bool
@@ -22,7 +22,7 @@ type leader struct {
 
 func newLeader() *leader { return &leader{last: 5, commit: 5, applied: 5} }
 
-func (l *leader) Grantor() *leader               { return l }
+func (l *leader) Grantor() any                   { return l }
 func (l *leader) Name() string                   { return "g" }
 func (l *leader) Core() Core                     { return l }
 func (l *leader) Now() int64                     { return 1 }
@@ -69,7 +69,7 @@ func (a *answer) expect(t *testing.T, want answer) {
 
 func (l *leader) read(kind Kind) *answer {
 	a := new(answer)
-	l.rounds.Add(l, kind, func(g Grant[leader], err error) { *a = answer{a.calls + 1, g.Index, err} })
+	l.rounds.Add(l, kind, func(g Grant, err error) { *a = answer{a.calls + 1, g.Index, err} })
 	return a
 }
 

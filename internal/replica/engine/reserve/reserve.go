@@ -9,10 +9,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -39,7 +39,7 @@ type Reserve struct {
 	Peers *liveness.Peers
 	Now   func() int64 // monotonic
 
-	freeing sync.Map // of wal.Member, see FreeingMembers
+	freeing atomics.Map // of wal.Member, see FreeingMembers
 }
 
 // ForGroups returns how many bytes are left for the entries of groups other than the catalog. It may be negative.

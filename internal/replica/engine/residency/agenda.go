@@ -37,7 +37,7 @@ const (
 )
 
 // Listing says whether a start still adds members. Meanwhile none is due. The time of the agenda will be at least latest.
-func (t *Table[M]) Listing(listing bool, latest int64) {
+func (t *Table) Listing(listing bool, latest int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.agenda.time.Store(max(t.agenda.time.Load(), latest))
@@ -45,13 +45,15 @@ func (t *Table[M]) Listing(listing bool, latest int64) {
 }
 
 // MayLeaveUntil reports whether a due time is far enough away for a member to be unloaded. now is the time of the fleet.
-func (t *Table[M]) MayLeaveUntil(due, now int64) bool {
+func (t *Table) MayLeaveUntil(due, now int64) bool {
 	return due > max(now, t.agenda.time.Load())+int64(leastAbsence)
 }
 
 // Due moves the agenda to the time of the fleet. If loads is true, it returns members to load, for each of which the caller must call Kept.
 // turn says how many other members of a group come before this one, and is negative to leave it on disk. It runs while the table is locked.
-func (t *Table[M]) Due(monotonic, fleet int64, loads bool, turn func(ident.GroupID, *Unloaded) int) (load []ident.GroupID) {
+func (t *Table) Due(
+	monotonic, fleet int64, loads bool, turn func(ident.GroupID, *Unloaded) int,
+) (load []ident.GroupID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := &t.agenda
@@ -66,7 +68,7 @@ func (t *Table[M]) Due(monotonic, fleet int64, loads bool, turn func(ident.Group
 	}
 	room := MaxUnderWay - int(a.underWay.Load())
 	for looks := agendaLooks; looks > 0 && len(load) < room; looks-- {
-		g, due := a.queue.First(now)
+		g, due := duequeue.First(&a.queue, now)
 		if !due {
 			break
 		}
@@ -77,11 +79,11 @@ func (t *Table[M]) Due(monotonic, fleet int64, loads bool, turn func(ident.Group
 		} else if others >= 0 {
 			load = append(load, g)
 		}
-		a.queue.Move(next.ticket, now+int64(again))
+		duequeue.Move(&a.queue, next.ticket, now+int64(again))
 	}
 	a.underWay.Add(int32(len(load)))
 	return load
 }
 
 // Kept says that the load and the election of a member that was due have ended.
-func (t *Table[M]) Kept() { t.agenda.underWay.Add(-1) }
+func (t *Table) Kept() { t.agenda.underWay.Add(-1) }

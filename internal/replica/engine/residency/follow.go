@@ -41,10 +41,10 @@ func (b *Memory) MostTails(volume int64) int64 {
 }
 
 // Tails returns how many members have a tail. It takes no lock.
-func (t *Table[M]) Tails() int64 { return t.tails.Load() }
+func (t *Table) Tails() int64 { return t.tails.Load() }
 
 // TailBytes returns how much memory they need. Those beyond the limit do not count: they are being folded, and that needs loads.
-func (t *Table[M]) TailBytes(b *Memory) int64 { return tailOverhead * min(t.Tails(), b.MostTails(0)) }
+func (t *Table) TailBytes(b *Memory) int64 { return tailOverhead * min(t.Tails(), b.MostTails(0)) }
 
 // TailOf returns the Tail of a member whose log goes on from its idle mark up to last. It returns 0 and false if no tail is so long.
 func TailOf(mark, last uint64) (uint8, bool) {
@@ -55,7 +55,7 @@ func TailOf(mark, last uint64) (uint8, bool) {
 }
 
 // Follows reports whether the member of a group is unloaded, and may take messages as it is.
-func (v View[M]) Follows(g ident.GroupID) bool {
+func (v View) Follows(g ident.GroupID) bool {
 	row := v.t.unloaded.row(g)
 	return row != nil && v.t.unloaded.commonOf(row).Follows
 }
@@ -81,7 +81,9 @@ type Append struct {
 // entries are commands of the message's term. admit, which runs while the table is locked, decides about everything that the table does not know. It gets
 // no Name. If the member is loaded while the entries are being written, it may or may not find them, and redeliver must pass it the message.
 // Follow and Appended run on the event loop of the group.
-func (t *Table[M]) Follow(g ident.GroupID, m *consensus.Message, admit func(Unloaded) bool, redeliver func(error)) (f Followed, taken bool) {
+func (t *Table) Follow(
+	g ident.GroupID, m *consensus.Message, admit func(Unloaded) bool, redeliver func(error),
+) (f Followed, taken bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	row := t.unloaded.row(g)
@@ -91,7 +93,7 @@ func (t *Table[M]) Follow(g ident.GroupID, m *consensus.Message, admit func(Unlo
 	c, writing := t.unloaded.commonOf(row), t.appending[g]
 	fromLeader := m.To == consensus.MemberID(c.Member) && m.From == c.Leader && m.Term == c.Term
 	if !c.Follows || !fromLeader || waitingIn(&t.writeBack).Has(deferredEntry{group: g}) ||
-		!admit(Unloaded{Numbers: row.Numbers, Nodes: *t.unloaded.nodes.get(row.nodes), Common: c}) {
+		!admit(Unloaded{Numbers: row.Numbers, Nodes: *valueOf(&t.unloaded.nodes, row.nodes), Common: c}) {
 		return f, false
 	}
 	end := m.Index + uint64(len(m.Entries))
@@ -124,7 +126,7 @@ func unitsOf(entries []consensus.Entry) (units int) {
 }
 
 // Appended ends an Append. It returns the new end of the log, or 0 if the write has failed or a load has taken over. leftAt is Memory.UnloadedEarly.
-func (t *Table[M]) Appended(a *Append, durable bool, leftAt uint32) (f Followed, last uint64) {
+func (t *Table) Appended(a *Append, durable bool, leftAt uint32) (f Followed, last uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.appending[a.Group] != a {
@@ -147,7 +149,7 @@ func (t *Table[M]) Appended(a *Append, durable bool, leftAt uint32) (f Followed,
 }
 
 // commit moves the commit index of a row up to an index in its log. It returns the state to write, nil if nothing has changed.
-func (t *Table[M]) commit(row *unloadedRow, index uint64) *wal.State {
+func (t *Table) commit(row *unloadedRow, index uint64) *wal.State {
 	if index <= row.Index {
 		return nil
 	}
@@ -164,13 +166,13 @@ func acknowledgment(row *unloadedRow, c *Common) consensus.Message {
 }
 
 // AwaitsCommit reports whether an unloaded member has the entry of an index, and does not know that it is committed.
-func (v View[M]) AwaitsCommit(g ident.GroupID, index uint64) bool {
+func (v View) AwaitsCommit(g ident.GroupID, index uint64) bool {
 	row := v.t.unloaded.row(g)
 	return row != nil && row.Open > 0 && row.Index < index
 }
 
 // Sweep goes on through the unloaded members by a share of them, and returns up to most that have a tail.
-func (t *Table[M]) Sweep(share float64, most int) (groups []ident.GroupID) {
+func (t *Table) Sweep(share float64, most int) (groups []ident.GroupID) {
 	const mostLooks = 16 << 10
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -4,7 +4,7 @@ import "github.com/raftfleet/raftfleet/internal/base/ident"
 
 // Hold gives the caller the disk of a member that is OnDisk and that admit accepts, and returns what stays of it, or else nil. Until Release, the member
 // counts as Loading, so whoever needs it waits, and it is shown as Changing. admit runs while the table is locked.
-func (t *Table[M]) Hold(g ident.GroupID, admit func(*Unloaded) bool) *Unloaded {
+func (t *Table) Hold(g ident.GroupID, admit func(*Unloaded) bool) *Unloaded {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	u := t.unloaded.get(g)
@@ -12,7 +12,7 @@ func (t *Table[M]) Hold(g ident.GroupID, admit func(*Unloaded) bool) *Unloaded {
 	if !onDisk || t.closed() || !admit(u) {
 		return nil
 	}
-	if t.appending[g] != nil || u.Open > 0 || (View[M]{t}).HasDeferred(g) { // it has a write or a commit ahead of it
+	if t.appending[g] != nil || u.Open > 0 || (View{t}).HasDeferred(g) { // it has a write or a commit ahead of it
 		return nil
 	}
 	held := *u
@@ -25,7 +25,7 @@ func (t *Table[M]) Hold(g ident.GroupID, admit func(*Unloaded) bool) *Unloaded {
 
 // Release ends a Hold, and replaces what stays of the member. If that is Changing, or somebody waits, it returns true. The caller then loads the
 // member, as after Await.
-func (t *Table[M]) Release(g ident.GroupID, u *Unloaded) (load bool) {
+func (t *Table) Release(g ident.GroupID, u *Unloaded) (load bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	u.Origin = t.unloaded.get(g).Origin // see ForgetOrigin

@@ -18,9 +18,9 @@ type Waiter struct {
 }
 
 // Found is a member as a Waiter has found it.
-type Found[M any] struct {
+type Found struct {
 	Stage        Stage
-	Member       *M            // if it is InMemory
+	Member       Member        // if it is InMemory
 	Stays        *Unloaded     // in the later stages
 	Call         watchdog.Call // if it is Stuck
 	Stopped      *Stopped      // may be set if it is Absent
@@ -29,11 +29,11 @@ type Found[M any] struct {
 
 // Await lets w wait for a member, unless that is InMemory or admit returns an error. admit runs while the table is locked, and must refuse
 // one that is Absent or Stuck. If begin is true, the caller loads the member, and then calls Loaded or LoadFailed.
-func (t *Table[M]) Await(g ident.GroupID, w Waiter, admit func(Found[M]) error) (f Found[M], begin bool, err error) {
+func (t *Table) Await(g ident.GroupID, w Waiter, admit func(Found) error) (f Found, begin bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f.WaitingBytes = t.waitingBytes
-	switch f.Member, f.Stays = (View[M]{t}).Find(g); {
+	switch f.Member, f.Stays = (View{t}).Find(g); {
 	case f.Member != nil:
 		f.Stage = InMemory
 	case t.stuck[g] != nil:
@@ -58,21 +58,21 @@ func (t *Table[M]) Await(g ident.GroupID, w Waiter, admit func(Found[M]) error) 
 }
 
 // Called reports whether a call waits for a member.
-func (t *Table[M]) Called(g ident.GroupID) bool {
+func (t *Table) Called(g ident.GroupID) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return slices.ContainsFunc(t.loading[g], func(w Waiter) bool { return w.Serve })
 }
 
 // Loading returns the groups whose members are Loading or Stuck, ascending.
-func (t *Table[M]) Loading() []ident.GroupID {
+func (t *Table) Loading() []ident.GroupID {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return slices.Sorted(maps.Keys(t.loading))
 }
 
 // Loaded puts a member in the place of what stayed of it, and returns that. The caller answers the Waiters, as after the next two.
-func (t *Table[M]) Loaded(g ident.GroupID, m *M) (*Unloaded, []Waiter) {
+func (t *Table) Loaded(g ident.GroupID, m Member) (*Unloaded, []Waiter) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	u := t.unloaded.get(g)
@@ -83,7 +83,7 @@ func (t *Table[M]) Loaded(g ident.GroupID, m *M) (*Unloaded, []Waiter) {
 }
 
 // LoadFailed leaves a member OnDisk. It no longer leads or Follows.
-func (t *Table[M]) LoadFailed(g ident.GroupID) []Waiter {
+func (t *Table) LoadFailed(g ident.GroupID) []Waiter {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if u := t.unloaded.get(g); u != nil && u.Common.Leads() {
@@ -97,7 +97,7 @@ func (t *Table[M]) LoadFailed(g ident.GroupID) []Waiter {
 }
 
 // LoadStuck makes a member Stuck, until resume or Abandon is called. It does nothing if the load has ended.
-func (t *Table[M]) LoadStuck(g ident.GroupID, l *Load, c watchdog.Call) (waiters []Waiter, resume func()) {
+func (t *Table) LoadStuck(g ident.GroupID, l *Load, c watchdog.Call) (waiters []Waiter, resume func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if l.ended.Load() {
@@ -115,7 +115,7 @@ func (t *Table[M]) LoadStuck(g ident.GroupID, l *Load, c watchdog.Call) (waiters
 }
 
 // Abandon ends a load that is Stuck. Unless it returns nil, the caller takes its place.
-func (t *Table[M]) Abandon(g ident.GroupID) (*Unloaded, watchdog.Call) {
+func (t *Table) Abandon(g ident.GroupID) (*Unloaded, watchdog.Call) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	l := t.stuck[g]
@@ -135,7 +135,7 @@ type Load struct {
 // End returns false if the load was abandoned.
 func (l *Load) End() bool { return !l.ended.Swap(true) }
 
-func (t *Table[M]) endWaiting(g ident.GroupID) []Waiter {
+func (t *Table) endWaiting(g ident.GroupID) []Waiter {
 	waiters := t.loading[g]
 	delete(t.loading, g)
 	for _, w := range waiters {

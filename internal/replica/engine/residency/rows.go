@@ -52,14 +52,14 @@ func (t *unloadedTable) get(g ident.GroupID) *Unloaded {
 }
 
 func (t *unloadedTable) member(r *unloadedRow) Unloaded {
-	u := Unloaded{Numbers: r.Numbers, Name: t.names.get(r.name), Nodes: *t.nodes.get(r.nodes), Common: t.commonOf(r)}
+	u := Unloaded{Numbers: r.Numbers, Name: t.names.get(r.name), Nodes: *valueOf(&t.nodes, r.nodes), Common: t.commonOf(r)}
 	if r.origin != 0 {
-		u.Origin = t.origins.get(uint32(r.origin - 1))
+		u.Origin = valueOf(&t.origins, uint32(r.origin-1))
 	}
 	return u
 }
 
-func (t *unloadedTable) commonOf(r *unloadedRow) *Common { return t.commons.get(r.common) }
+func (t *unloadedTable) commonOf(r *unloadedRow) *Common { return valueOf(&t.commons, r.common) }
 
 // add adds the member of a group that has none.
 func (t *unloadedTable) add(g ident.GroupID, u *Unloaded) *unloadedRow {
@@ -72,9 +72,12 @@ func (t *unloadedTable) add(g ident.GroupID, u *Unloaded) *unloadedRow {
 	t.places.Set(g, place+1)
 	t.count++
 	r := t.at(place)
-	*r = unloadedRow{Numbers: u.Numbers, group: g, name: t.names.add(u.Name), common: t.commons.add(*u.Common), nodes: t.nodes.add(u.Nodes)}
+	*r = unloadedRow{
+		Numbers: u.Numbers, group: g, name: t.names.add(u.Name),
+		common: intern(&t.commons, *u.Common), nodes: intern(&t.nodes, u.Nodes),
+	}
 	if u.Origin != nil && len(t.origins.numbers) < maxOrigins {
-		r.origin = uint16(1 + t.origins.add(*u.Origin))
+		r.origin = uint16(1 + intern(&t.origins, *u.Origin))
 	}
 	return r
 }
@@ -83,8 +86,8 @@ func (t *unloadedTable) add(g ident.GroupID, u *Unloaded) *unloadedRow {
 func (t *unloadedTable) change(r *unloadedRow, change func(*Common)) {
 	common, former := *t.commonOf(r), r.common
 	change(&common)
-	r.common = t.commons.add(common)
-	t.commons.remove(former)
+	r.common = intern(&t.commons, common)
+	release(&t.commons, former)
 }
 
 func (t *unloadedTable) remove(r *unloadedRow) {
@@ -92,10 +95,10 @@ func (t *unloadedTable) remove(r *unloadedRow) {
 	t.places.Set(r.group, 0)
 	t.count--
 	t.names.remove(r.name)
-	t.commons.remove(r.common)
-	t.nodes.remove(r.nodes)
+	release(&t.commons, r.common)
+	release(&t.nodes, r.nodes)
 	if r.origin != 0 {
-		t.origins.remove(uint32(r.origin - 1))
+		release(&t.origins, uint32(r.origin-1))
 	}
 	if *r = (unloadedRow{}); t.count == 0 && len(t.pages) > 1 {
 		*t = unloadedTable{}
@@ -148,6 +151,7 @@ func (a *nameArena) remove(r nameRef) {
 }
 
 // interned keeps equal values once, under a number, for as long as somebody has that.
+// Like duequeue.Queue, it has functions in place of methods.
 type interned[T comparable] struct {
 	numbers map[T]uint32
 	values  []internedValue[T]
@@ -159,7 +163,7 @@ type internedValue[T comparable] struct {
 	users int
 }
 
-func (in *interned[T]) add(value T) uint32 {
+func intern[T comparable](in *interned[T], value T) uint32 {
 	n, known := in.numbers[value]
 	if !known {
 		if in.numbers == nil {
@@ -174,9 +178,9 @@ func (in *interned[T]) add(value T) uint32 {
 	return n
 }
 
-func (in *interned[T]) get(n uint32) *T { return in.values[n].value }
+func valueOf[T comparable](in *interned[T], n uint32) *T { return in.values[n].value }
 
-func (in *interned[T]) remove(n uint32) {
+func release[T comparable](in *interned[T], n uint32) {
 	v := &in.values[n]
 	if v.users--; v.users == 0 {
 		delete(in.numbers, *v.value)

@@ -36,7 +36,7 @@ func TestTheUnloadedTableIsLikeAMapAndUsesItsMemoryAgain(t *testing.T) {
 	if table.count != len(want) || len(table.pages) > 3 || len(table.names.bytes) > groups*longest || len(table.commons.values) > groups {
 		t.Errorf("%d rows for %d, %d pages, %d bytes of names, %d common parts", table.count, len(want), len(table.pages), len(table.names.bytes), len(table.commons.values))
 	}
-	View[int]{&Table[int]{unloaded: table}}.EachUnloaded(func(g ident.GroupID, _ *Numbers, _ *Common) {
+	View{&Table{unloaded: table}}.EachUnloaded(func(g ident.GroupID, _ *Numbers, _ *Common) {
 		if want[g] == nil {
 			t.Fatalf("group %d is listed twice, or was removed", g)
 		}
@@ -80,11 +80,11 @@ func TestOriginsAreLimitedAndFreed(t *testing.T) {
 }
 
 func TestTheStagesOfAMember(t *testing.T) {
-	var table Table[string]
-	table.Init(func() bool { return false }, func(*string, bool) {})
+	var table Table
+	table.Init(func() bool { return false }, func(Member, bool) {})
 	await := func(want Stage, begins bool) {
 		t.Helper()
-		f, begin, _ := table.Await(7, Waiter{Bytes: 10}, func(f Found[string]) error {
+		f, begin, _ := table.Await(7, Waiter{Bytes: 10}, func(f Found) error {
 			if f.Stage == Absent || f.Stage == Stuck {
 				return errors.New("refused")
 			}

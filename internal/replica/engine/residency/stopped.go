@@ -15,7 +15,7 @@ type Stopped struct {
 }
 
 // AddStopped is Add for such a member.
-func (t *Table[M]) AddStopped(g ident.GroupID, s *Stopped) bool {
+func (t *Table) AddStopped(g ident.GroupID, s *Stopped) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.admits(g) {
@@ -29,7 +29,7 @@ func (t *Table[M]) AddStopped(g ident.GroupID, s *Stopped) bool {
 }
 
 // ReplaceStopped puts a member in the place of s. It returns false if s has left already, or the node is closed.
-func (t *Table[M]) ReplaceStopped(g ident.GroupID, s *Stopped, m *M) bool {
+func (t *Table) ReplaceStopped(g ident.GroupID, s *Stopped, m Member) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed() || t.stopped[g] != s {
@@ -44,7 +44,7 @@ func (t *Table[M]) ReplaceStopped(g ident.GroupID, s *Stopped, m *M) bool {
 }
 
 // Stopped returns the stopped member of a group, or nil.
-func (v View[M]) Stopped(g ident.GroupID) *Stopped { return v.t.stopped[g] }
+func (v View) Stopped(g ident.GroupID) *Stopped { return v.t.stopped[g] }
 
 // AllStopped returns the stopped members, in no order.
-func (v View[M]) AllStopped() iter.Seq2[ident.GroupID, *Stopped] { return maps.All(v.t.stopped) }
+func (v View) AllStopped() iter.Seq2[ident.GroupID, *Stopped] { return maps.All(v.t.stopped) }

@@ -6,11 +6,11 @@ package residency
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 )
 
 // A Stage says where a member is.
@@ -27,13 +27,16 @@ const (
 	Stuck   // the program does not return from its load, so nobody waits
 )
 
-// Table has all members of a node. Of those in memory it keeps an M, and never looks into it.
-type Table[M any] struct {
+// A Member is the caller's pointer to a member that is in memory. The table never looks into it.
+type Member any
+
+// Table has all members of a node.
+type Table struct {
 	closed func() bool
-	listed func(m *M, inMemory bool)
+	listed func(m Member, inMemory bool)
 
 	mu           sync.RWMutex
-	members      map[ident.GroupID]*M
+	members      map[ident.GroupID]Member
 	left         int // how many have left that map since it was allocated
 	unloaded     unloadedTable
 	stopped      map[ident.GroupID]*Stopped
@@ -50,26 +53,27 @@ type Table[M any] struct {
 }
 
 // Init must be the first call. Once closed is true, nothing begins any more. Both functions are called while the table is locked.
-func (t *Table[M]) Init(closed func() bool, listed func(m *M, inMemory bool)) {
+func (t *Table) Init(closed func() bool, listed func(m Member, inMemory bool)) {
 	t.closed, t.listed, t.writeBack.waiting = closed, listed, newWriteBackTree()
 	t.appending = make(map[ident.GroupID]*Append)
-	t.members, t.loading, t.stuck = make(map[ident.GroupID]*M), make(map[ident.GroupID][]Waiter), make(map[ident.GroupID]*Load)
+	t.members = make(map[ident.GroupID]Member)
+	t.loading, t.stuck = make(map[ident.GroupID][]Waiter), make(map[ident.GroupID]*Load)
 }
 
 // A View is the table at one moment. Its holder must not wait, or call the table, until Close.
-type View[M any] struct{ t *Table[M] }
+type View struct{ t *Table }
 
 // View locks the table for reading.
-func (t *Table[M]) View() View[M] {
+func (t *Table) View() View {
 	t.mu.RLock()
-	return View[M]{t}
+	return View{t}
 }
 
 // Close ends the view.
-func (v View[M]) Close() { v.t.mu.RUnlock() }
+func (v View) Close() { v.t.mu.RUnlock() }
 
 // Find returns a member that is in memory, or else what stays of it. Both are nil if it is Absent.
-func (v View[M]) Find(g ident.GroupID) (*M, *Unloaded) {
+func (v View) Find(g ident.GroupID) (Member, *Unloaded) {
 	if m := v.t.members[g]; m != nil {
 		return m, nil
 	}
@@ -77,15 +81,19 @@ func (v View[M]) Find(g ident.GroupID) (*M, *Unloaded) {
 }
 
 // Member returns a member that is in memory, or nil.
-func (v View[M]) Member(g ident.GroupID) *M { return v.t.members[g] }
+func (v View) Member(g ident.GroupID) Member { return v.t.members[g] }
 
-// Loaded returns those in memory, in no order. The list stays valid after Close.
-func (v View[M]) Loaded() []*M {
-	return slices.AppendSeq(make([]*M, 0, len(v.t.members)), maps.Values(v.t.members))
+// Loaded returns the members in memory, which must be of type M, in no order. The list stays valid after Close.
+func Loaded[M Member](v View) []M {
+	all := make([]M, 0, len(v.t.members))
+	for _, m := range v.t.members {
+		all = append(all, m.(M))
+	}
+	return all
 }
 
 // EachUnloaded calls f for the others, in no order. f must not keep or change its arguments.
-func (v View[M]) EachUnloaded(f func(ident.GroupID, *Numbers, *Common)) {
+func (v View) EachUnloaded(f func(ident.GroupID, *Numbers, *Common)) {
 	t := &v.t.unloaded
 	for place := range uint32(t.count + len(t.free)) {
 		if row := t.at(place); row.group != 0 {
@@ -98,19 +106,19 @@ func (v View[M]) EachUnloaded(f func(ident.GroupID, *Numbers, *Common)) {
 type Counts struct{ InMemory, Unloaded, UnloadedLeaders, Loading, WaitingBytes int }
 
 // Counts returns them.
-func (v View[M]) Counts() Counts {
+func (v View) Counts() Counts {
 	return Counts{len(v.t.members), v.t.unloaded.count + len(v.t.stopped), v.t.leaders, len(v.t.loading), v.t.waitingBytes}
 }
 
 // Member returns a member that is in memory, or nil.
-func (t *Table[M]) Member(g ident.GroupID) *M {
+func (t *Table) Member(g ident.GroupID) Member {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.members[g]
 }
 
 // Add adds a new member. It returns false if the group has one, or the node is closed.
-func (t *Table[M]) Add(g ident.GroupID, m *M) bool {
+func (t *Table) Add(g ident.GroupID, m Member) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.admits(g) {
@@ -121,19 +129,19 @@ func (t *Table[M]) Add(g ident.GroupID, m *M) bool {
 	return true
 }
 
-func (t *Table[M]) admits(g ident.GroupID) bool {
+func (t *Table) admits(g ident.GroupID) bool {
 	return !t.closed() && t.members[g] == nil && t.unloaded.row(g) == nil && t.stopped[g] == nil
 }
 
 // AddUnloaded adds one of the very many members that a start leaves on disk.
-func (t *Table[M]) AddUnloaded(g ident.GroupID, u *Unloaded) {
+func (t *Table) AddUnloaded(g ident.GroupID, u *Unloaded) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.setUnloaded(g, u)
 }
 
 // Remove takes a member out of the memory, if it is there. u is what stays of it, nil if it is destroyed. deferred may be nil.
-func (t *Table[M]) Remove(g ident.GroupID, m *M, u *Unloaded, deferred *Deferred) {
+func (t *Table) Remove(g ident.GroupID, m Member, u *Unloaded, deferred *Deferred) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.members[g] != m {
@@ -142,7 +150,7 @@ func (t *Table[M]) Remove(g ident.GroupID, m *M, u *Unloaded, deferred *Deferred
 	delete(t.members, g)
 	t.listed(m, false)
 	if t.left++; t.left >= 1000 && t.left >= 4*len(t.members) { // a map never gets smaller
-		smaller := make(map[ident.GroupID]*M, len(t.members))
+		smaller := make(map[ident.GroupID]Member, len(t.members))
 		maps.Copy(smaller, t.members)
 		t.members, t.left = smaller, 0
 	}
@@ -152,7 +160,7 @@ func (t *Table[M]) Remove(g ident.GroupID, m *M, u *Unloaded, deferred *Deferred
 }
 
 // ForgetOrigin makes the next load of a member read its record.
-func (t *Table[M]) ForgetOrigin(g ident.GroupID) {
+func (t *Table) ForgetOrigin(g ident.GroupID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if u := t.unloaded.get(g); u != nil {
@@ -162,7 +170,7 @@ func (t *Table[M]) ForgetOrigin(g ident.GroupID) {
 }
 
 // setUnloaded changes what stays of a member in memory while it is unloaded, nil if it is loaded. The caller holds t.mu.
-func (t *Table[M]) setUnloaded(g ident.GroupID, u *Unloaded) {
+func (t *Table) setUnloaded(g ident.GroupID, u *Unloaded) {
 	if was := t.unloaded.row(g); was != nil {
 		if t.unloaded.commonOf(was).Serves() {
 			t.leaders--
@@ -171,7 +179,7 @@ func (t *Table[M]) setUnloaded(g ident.GroupID, u *Unloaded) {
 			t.tails.Add(-1)
 		}
 		if was.Due != 0 {
-			t.agenda.queue.Remove(was.ticket)
+			duequeue.Remove(&t.agenda.queue, was.ticket)
 		}
 		t.unloaded.remove(was)
 	}
@@ -179,7 +187,7 @@ func (t *Table[M]) setUnloaded(g ident.GroupID, u *Unloaded) {
 		return
 	}
 	if row := t.unloaded.add(g, u); u.Due != 0 {
-		row.ticket = t.agenda.queue.Add(g, u.Due-int64(agendaLead))
+		row.ticket = duequeue.Add(&t.agenda.queue, g, u.Due-int64(agendaLead))
 	}
 	if u.Common.Serves() {
 		t.leaders++

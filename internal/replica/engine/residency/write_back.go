@@ -99,22 +99,22 @@ func (b *Memory) mostDeferred() int {
 }
 
 // MayDefer reports whether another snapshot may wait.
-func (t *Table[M]) MayDefer(b *Memory) bool {
+func (t *Table) MayDefer(b *Memory) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return waitingIn(&t.writeBack).Len() < b.mostDeferred()
 }
 
 // HasDeferred reports whether the snapshot of a group waits.
-func (v View[M]) HasDeferred(g ident.GroupID) bool {
+func (v View) HasDeferred(g ident.GroupID) bool {
 	return waitingIn(&v.t.writeBack).Has(deferredEntry{group: g})
 }
 
 // DeferredBytes returns how much memory they need. It takes no lock.
-func (t *Table[M]) DeferredBytes() int64 { return t.writeBack.bytes.Load() }
+func (t *Table) DeferredBytes() int64 { return t.writeBack.bytes.Load() }
 
 // TakeSome returns the snapshots to write with a heartbeat, unless the store still has the last ones. Call WroteBack for each.
-func (t *Table[M]) TakeSome(b *Memory) []*Deferred {
+func (t *Table) TakeSome(b *Memory) []*Deferred {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if w := &t.writeBack; w.writing == 0 && !t.closed() {
@@ -124,7 +124,7 @@ func (t *Table[M]) TakeSome(b *Memory) []*Deferred {
 }
 
 // TakeOne is like TakeSome for the snapshot of a group. If that waits, it passes it to write while the table is locked.
-func (t *Table[M]) TakeOne(g ident.GroupID, write func(*Deferred)) {
+func (t *Table) TakeOne(g ident.GroupID, write func(*Deferred)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if d, found := waitingIn(&t.writeBack).Get(deferredEntry{group: g}); found && !d.writing && !t.closed() {
@@ -135,14 +135,14 @@ func (t *Table[M]) TakeOne(g ident.GroupID, write func(*Deferred)) {
 }
 
 // TakeAll returns the snapshots that a closed node has left.
-func (t *Table[M]) TakeAll() []*Deferred {
+func (t *Table) TakeAll() []*Deferred {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.writeBack.take(waitingIn(&t.writeBack).Len())
 }
 
 // WroteBack says whether a snapshot is durable, and whether the log is deleted. Unless it returns nil, the caller begins the load that has waited.
-func (t *Table[M]) WroteBack(d *Deferred, saved, unlogged bool) *Unloaded {
+func (t *Table) WroteBack(d *Deferred, saved, unlogged bool) *Unloaded {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	g := d.Key.Group

@@ -4,9 +4,9 @@ package roster
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -14,7 +14,7 @@ import (
 // just sleep, and may be very many. So whoever looks at a node again and again does not have to go through them.
 type Roster struct {
 	mu      sync.Mutex
-	active  map[ident.GroupID]*atomic.Pointer[Info]
+	active  map[ident.GroupID]*atomics.Pointer[Info]
 	leaders int // without the catalog and groups that have ended
 }
 
@@ -27,18 +27,18 @@ type Place struct {
 // An Entry points to the parts of a member that a Roster uses. They lie apart in the member, which saves padding.
 type Entry struct {
 	Group ident.GroupID
-	Info  *atomic.Pointer[Info]
+	Info  *atomics.Pointer[Info]
 	*Place
 }
 
 // New returns an empty Roster.
-func New() *Roster { return &Roster{active: make(map[ident.GroupID]*atomic.Pointer[Info])} }
+func New() *Roster { return &Roster{active: make(map[ident.GroupID]*atomics.Pointer[Info])} }
 
 // Publish replaces the Info of a member, and returns the one before.
 func (r *Roster) Publish(m Entry, info *Info) (before *Info) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before = m.Info.Swap(info)
+	before = atomics.Swap(m.Info, info)
 	r.update(m)
 	return before
 }
@@ -52,7 +52,7 @@ func (r *Roster) List(m Entry, listed bool) {
 }
 
 func (r *Roster) update(m Entry) {
-	info, g := m.Info.Load(), m.Group
+	info, g := atomics.Load(m.Info), m.Group
 	if m.listed && (!info.Asleep || info.hasTrouble()) {
 		r.active[g] = m.Info
 	} else if r.active[g] == m.Info {
@@ -82,7 +82,7 @@ func (v View) Close() { v.roster.mu.Unlock() }
 // Count returns how many members in memory lead, and how many are awake.
 func (v View) Count() (leaders, awake int) {
 	for _, info := range v.roster.active {
-		if !info.Load().Asleep {
+		if !atomics.Load(info).Asleep {
 			awake++
 		}
 	}
@@ -92,7 +92,7 @@ func (v View) Count() (leaders, awake int) {
 // AppendIf appends the active members for which keep returns true, in no order.
 func (v View) AppendIf(out []Info, keep func(*Info) bool) []Info {
 	for _, published := range v.roster.active {
-		if info := published.Load(); keep(info) {
+		if info := atomics.Load(published); keep(info) {
 			out = append(out, *info)
 		}
 	}

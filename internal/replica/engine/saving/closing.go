@@ -117,7 +117,7 @@ func (s *Closing) wait(most int) {
 }
 
 // UnloadedWithLog returns the groups whose members were unloaded with entries behind their snapshots, and have no deferred one.
-func UnloadedWithLog[M any](members *residency.Table[M], snapshots store.Store) (groups []ident.GroupID) {
+func UnloadedWithLog(members *residency.Table, snapshots store.Store) (groups []ident.GroupID) {
 	logged := make(map[store.Key]uint64)
 	v := members.View()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {

@@ -5,9 +5,9 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"sync"
 	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 )
@@ -28,7 +28,7 @@ const SmallBytes = 64 << 10
 type Limiter struct {
 	exec                  scheduler.Exec
 	sending, receiving    *semaphore
-	receivers             sync.Map    // receiver to *semaphore: how many snapshots go to each node at a time
+	receivers             atomics.Map // receiver to *semaphore: how many snapshots go to each node at a time
 	sendsAll, receivesAll atomic.Bool // see Limit.All
 }
 

@@ -1,6 +1,7 @@
 package object
 
 import (
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
@@ -9,16 +10,16 @@ func (o *Object) KeyChecks(schema *tables.Schema) *tables.KeyChecks {
 	if o == nil || o.rows == nil || schema == nil {
 		return nil
 	}
-	if o.keys.Load() == nil { // queries may get here together
-		o.keys.CompareAndSwap(nil, new(tables.KeyChecks))
+	if atomics.Load(&o.keys) == nil { // queries may get here together
+		atomics.CompareAndSwap(&o.keys, nil, new(tables.KeyChecks))
 	}
-	return o.keys.Load()
+	return atomics.Load(&o.keys)
 }
 
 // FollowKeyChecks tells the checks how the rows are now. They begin again if another leader has changed the rows.
 func (o *Object) FollowKeyChecks() {
-	if o != nil && o.keys.Load() != nil {
-		o.keys.Load().Follow(o.Rows().Total().Sum)
+	if o != nil && atomics.Load(&o.keys) != nil {
+		atomics.Load(&o.keys).Follow(o.Rows().Total().Sum)
 	}
 }
 
@@ -26,7 +27,7 @@ func (o *Object) FollowKeyChecks() {
 // calls have begun since then.
 func (o *Object) UseKeyChecks(k *tables.KeyChecks) {
 	o.FollowKeyChecks()
-	begun := o.keys.Swap(k)
+	begun := atomics.Swap(&o.keys, k)
 	o.Forget() // its queries have the former ones
 	o.FollowKeyChecks()
 	k.Adopt(begun)
@@ -37,5 +38,5 @@ func (o *Object) KeyStatus() (unfinished bool, found *tables.Misfit) {
 	if o == nil {
 		return false, nil
 	}
-	return o.keys.Load().Status()
+	return atomics.Load(&o.keys).Status()
 }

@@ -4,9 +4,9 @@ package object
 import (
 	"fmt"
 	"hash/crc32"
-	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/delta"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
@@ -24,10 +24,10 @@ type Object struct {
 	// data is the state as a machine's snapshot has it. It is replaced, never changed. It is empty until a command has succeeded: then the
 	// state is that of a new group.
 	data  []byte
-	rows  *rows.Memory                    // nil until it has had any
-	view  atomic.Pointer[program.Decoded] // of data, for queries
-	drift atomic.Pointer[typedef.Drift]   // of data, if it was decoded
-	keys  atomic.Pointer[tables.KeyChecks]
+	rows  *rows.Memory                     // nil until it has had any
+	view  atomics.Pointer[program.Decoded] // of data, for queries
+	drift atomics.Pointer[typedef.Drift]   // of data, if it was decoded
+	keys  atomics.Pointer[tables.KeyChecks]
 
 	// Incomplete is why a derivation could not read the old rows, or nil. The history is then wrong, and no snapshot may have it.
 	Incomplete error
@@ -44,7 +44,7 @@ func (o *Object) Drift() *typedef.Drift {
 	if o == nil {
 		return nil
 	}
-	return o.drift.Load()
+	return atomics.Load(&o.drift)
 }
 
 // Blank reports whether the state is that of an object on which no command has succeeded.
@@ -53,7 +53,7 @@ func (o *Object) Blank() bool { return o != nil && len(o.data) == 0 }
 // Forget frees the machine of an object. The next query decodes the state again.
 func (o *Object) Forget() {
 	if o != nil {
-		o.view.Store(nil)
+		atomics.Store(&o.view, nil)
 	}
 }
 
@@ -81,7 +81,7 @@ func Restored(data []byte, store *rows.Memory) *Object { return &Object{data: da
 func (o *Object) Decode(t group.Type, data []byte) *program.Decoded {
 	d := program.Load(t, data)
 	if o != nil {
-		o.drift.Store(d.Drift)
+		atomics.Store(&o.drift, d.Drift)
 	}
 	return d
 }
@@ -100,11 +100,11 @@ func (o *Object) DecodeAnew(t group.Type, data []byte) *program.Decoded {
 
 // View returns the machine that answers queries. If there is none, it decodes one, and gives it the Meta that meta returns.
 func (o *Object) View(t group.Type, meta func() group.Meta) *program.Decoded {
-	v := o.view.Load()
+	v := atomics.Load(&o.view)
 	if v == nil { // queries that come together may each decode one
 		v = o.Decode(t, o.data)
 		v.At(meta())
-		o.view.Store(v)
+		atomics.Store(&o.view, v)
 	}
 	return v
 }
@@ -120,7 +120,7 @@ func (o *Object) ComputedHere(here bool) (was bool) {
 
 // Change applies the change of the state in an evaluated batch.
 func (o *Object) Change(change []byte) error {
-	o.view.Store(nil)
+	atomics.Store(&o.view, nil)
 	ours := o.evaluated
 	if o.evaluated = false; len(change) == 0 {
 		return nil
@@ -131,7 +131,7 @@ func (o *Object) Change(change []byte) error {
 	}
 	o.data = data
 	if !ours {
-		o.drift.Store(nil)
+		atomics.Store(&o.drift, nil)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (o *Object) Successor() *Object {
 // Footprint returns about how many bytes of memory the object needs. saved is nil, or an earlier version of its rows that the group keeps.
 func (o *Object) Footprint(sample int, saved *rows.Memory) int64 {
 	decodedBytes := int64(0)
-	if v := o.view.Load(); v != nil {
+	if v := atomics.Load(&o.view); v != nil {
 		decodedBytes = v.Footprint(sample)
 	}
 	top, frozen := o.rows.Buffered()
