@@ -151,6 +151,8 @@ type itemPage struct {
 
 // followPages reads up to each end of a stream that it hears of. All followers of a stream share the watch that yields
 // these.
+//
+//go:noinline
 func followPages(
 	ends iter.Seq2[Position, error], after Position, read func(Position) (itemPage, error), yield func(items any) bool,
 ) error {

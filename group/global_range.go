@@ -201,6 +201,8 @@ func (r globalRange) count(ctx context.Context, c Caller) (int, error) {
 const largestPage = 512
 
 // inPages doubles the size of its pages, since each row costs a read and many loops end early.
+//
+//go:noinline
 func (r globalRange) inPages(ctx context.Context, c Caller, size int) iter.Seq2[Hit[any], error] {
 	return func(yield func(Hit[any], error) bool) {
 		for rest, cursor := r, ""; ; rest.including, size = nil, min(2*size, largestPage) {

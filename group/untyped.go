@@ -6,7 +6,7 @@ import "reflect"
 // type. So each generic type here is a shell around a core without type parameters, and only converts values. A core
 // gets and returns the program's values as pointers in an any, which costs no allocation.
 //
-// The generic functions that contain closures are not inlined, since each copy of a closure would be compiled too.
+// Shells and cores that contain closures are marked noinline, since each inlined copy of a closure is compiled too.
 
 // typeAt returns the type that a pointer points to. The pointer may be nil. Unlike reflect.TypeFor, it needs no code
 // for each type.
