@@ -12,7 +12,10 @@ import (
 
 // An Action is something that a group does outside of its state: it sends a mail, or calls another group. Commands of state S
 // start it with an argument of type A. It is safe for concurrent use.
-type Action[S, A any] struct{ core *effect }
+type Action[S, A any] struct {
+	_    [0]func(*S, *A)
+	core *effect
+}
 
 // effect is the core of an Action.
 type effect struct {
@@ -45,7 +48,7 @@ type effect struct {
 //go:noinline
 func Effect[S, A any](d *Definition[S], name string, fn func(ctx context.Context, c Caller, id string, arg A) error) *Action[S, A] {
 	run := func(ctx context.Context, c Caller, id string, arg any) error { return fn(ctx, c, id, *arg.(*A)) }
-	return &Action[S, A]{d.core.addEffect(name, typeAt((*A)(nil)), fn == nil, run)}
+	return &Action[S, A]{core: d.core.addEffect(name, typeAt((*A)(nil)), fn == nil, run)}
 }
 
 func (d *definition) addEffect(

@@ -13,7 +13,10 @@ import (
 )
 
 // A Consumer passes the items of a stream to a function, see [Consume].
-type Consumer[T any] struct{ core *consumer }
+type Consumer[T any] struct {
+	_    [0]func(*T)
+	core *consumer
+}
 
 // consumer is the core of a Consumer.
 type consumer struct {
@@ -50,7 +53,7 @@ func Consume[T any](s *StreamOf[T], name string, fn func(ctx context.Context, c 
 		}
 		return fn(ctx, c, group, typed)
 	}
-	return &Consumer[T]{s.core.addConsumer(name, fn == nil, run)}
+	return &Consumer[T]{core: s.core.addConsumer(name, fn == nil, run)}
 }
 
 func (s *stream) addConsumer(name string, missing bool, fn consumerFunc) *consumer {

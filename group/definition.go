@@ -17,7 +17,10 @@ import (
 
 // A Definition is a [Type] whose state is an S. [Command] and [Query] add operations to it. Once the program's package
 // variables are initialized, it is safe for concurrent use.
-type Definition[S any] struct{ core *definition }
+type Definition[S any] struct {
+	_    [0]func(*S)
+	core *definition
+}
 
 // definition is the core of a Definition. It implements typedef.Definition.
 type definition struct {
@@ -137,7 +140,7 @@ type Rebuilder interface {
 // fields, which fleetctl doctor reports unless they are declared with [Definition.Dropped]. [Migrate] allows other changes of S, and
 // [Definition.Behavior] those of commands.
 func Define[S any](name string, new func() *S) *Definition[S] {
-	return &Definition[S]{newDefinition(name, stateTypeOf(new), false)}
+	return &Definition[S]{core: newDefinition(name, stateTypeOf(new), false)}
 }
 
 func newDefinition(name string, state stateType, object bool) *definition {

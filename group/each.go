@@ -97,27 +97,21 @@ func (o *operation) each(
 				page.After = after
 				return lister.GroupNames(ctx, o.definition.name, page, limit)
 			},
-			Ask: func(ctx context.Context, name string) ([]byte, bool, error) {
+			Ask: func(ctx context.Context, name string) (any, bool, error) {
 				answer, err := c.Query(ctx, name, query, opts...)
-				// This comes before explain, since a query may return these errors itself.
+				// This comes before decode, since a query may return these errors itself.
 				gone := errors.Is(err, ErrNoGroup) || errors.Is(err, ErrWrongType)
 				gone = gone || typedef.IsUncreated(err)
-				if err != nil {
-					err = o.explain(err)
-				}
-				return answer, !gone, err
+				result := newValue(o.info.ResultType)
+				return result, !gone, o.decode(name, answer, err, result)
 			},
 			Overloaded: func(err error) bool { return errors.Is(err, ErrOverloaded) },
 		}
 		for a, err := range source.All(ctx, f.After) {
-			answer := Answer[any]{Group: a.Group}
-			if err == nil {
-				answer.Value = newValue(o.info.ResultType)
-				err = o.decode(a.Group, a.Value, nil, answer.Value)
-			} else if a.Group == "" {
+			if err != nil && a.Group == "" {
 				err = fail(err)
 			}
-			if !yield(answer, err) {
+			if !yield(Answer[any](a), err) {
 				return
 			}
 		}

@@ -69,12 +69,12 @@ func (d *definition) GlobalIndexes() []*globalindex.Declared {
 //
 // Call GlobalIndex in package variables. It panics like [Table], and if the type has 16 global indexes or one of this name.
 func GlobalIndex[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K) *GlobalIndexOf[K, R] {
-	return &GlobalIndexOf[K, R]{GlobalRange[K, R]{t.core.indexSource().add(name, oneKey(key))}}
+	return &GlobalIndexOf[K, R]{GlobalRange[K, R]{core: t.core.indexSource().add(name, oneKey(key))}}
 }
 
 // GlobalMultiIndex is [GlobalIndex] for rows that have any number of keys, with the rules and limits of a [MultiIndex].
 func GlobalMultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, keys func(R) []K) *GlobalIndexOf[K, R] {
-	return &GlobalIndexOf[K, R]{GlobalRange[K, R]{t.core.indexSource().add(name, manyKeys(keys))}}
+	return &GlobalIndexOf[K, R]{GlobalRange[K, R]{core: t.core.indexSource().add(name, manyKeys(keys))}}
 }
 
 // GlobalStateIndex is [GlobalIndex] for the states of a type of objects. An object is in it from its first successful command until it ends. The key is
@@ -83,12 +83,12 @@ func GlobalMultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, ke
 // An empty key is a key like any other, so only one object can have it in a unique index. If the field is optional or
 // is set later, leave such objects out with [GlobalIndexOf.Where].
 func GlobalStateIndex[K, S any](d *Definition[S], name string, key func(S) K) *GlobalIndexOf[K, S] {
-	return &GlobalIndexOf[K, S]{GlobalRange[K, S]{d.core.indexSource().add(name, oneKey(key))}}
+	return &GlobalIndexOf[K, S]{GlobalRange[K, S]{core: d.core.indexSource().add(name, oneKey(key))}}
 }
 
 // GlobalStateMultiIndex is [GlobalStateIndex] for states that have any number of keys, with the rules and limits of a [MultiIndex].
 func GlobalStateMultiIndex[K, S any](d *Definition[S], name string, keys func(S) []K) *GlobalIndexOf[K, S] {
-	return &GlobalIndexOf[K, S]{GlobalRange[K, S]{d.core.indexSource().add(name, manyKeys(keys))}}
+	return &GlobalIndexOf[K, S]{GlobalRange[K, S]{core: d.core.indexSource().add(name, manyKeys(keys))}}
 }
 
 // add adds an index, and returns the range of all its rows.

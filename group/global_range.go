@@ -18,7 +18,10 @@ import (
 //
 // A read is no snapshot, because each object answers at its own moment, and it cannot read the past. A client whose token is limited to a prefix gets only
 // the rows of objects with that prefix. Besides the errors of a query, a read may fail with [ErrIndexNotReady], for which [IsTemporary] is true.
-type GlobalRange[K, R any] struct{ core globalRange }
+type GlobalRange[K, R any] struct {
+	_    [0]func(*K, *R)
+	core globalRange
+}
 
 // globalRange is the core of a GlobalRange. The methods that narrow it change it in place.
 type globalRange struct {
@@ -112,13 +115,14 @@ func (r GlobalRange[K, R]) Get(ctx context.Context, c Caller, key K) (Hit[R], bo
 
 func typedHit[R any](hit Hit[any]) Hit[R] { return Hit[R]{hit.Object, valueAt[R](hit.Row)} }
 
-func (r globalRange) get(ctx context.Context, c Caller, key any) (Hit[any], bool, error) {
+func (r globalRange) get(ctx context.Context, c Caller, key any) (first Hit[any], found bool, err error) {
 	if !r.index.spec.Unique {
 		r.narrow(rows.Range.Prefix, key)
-		for hit, err := range r.inPages(ctx, c, 1) {
-			return hit, err == nil, err
-		}
-		return Hit[any]{}, false, nil
+		r.inPages(ctx, c, 1, func(hit Hit[any], failure error) bool {
+			first, found, err = hit, failure == nil, failure
+			return false
+		})
+		return first, found, err
 	}
 	read, err := r.newRead(ctx, c, globalindex.Lookup)
 	if err != nil {
@@ -167,13 +171,8 @@ func (r globalRange) page(ctx context.Context, c Caller, cursor string, limit in
 
 // All yields the rows, and reads them a page at a time. An error is the last thing that it yields, so check it.
 func (r GlobalRange[K, R]) All(ctx context.Context, c Caller) iter.Seq2[Hit[R], error] {
-	return typedHits[R](r.core.inPages(ctx, c, 16))
-}
-
-//go:noinline
-func typedHits[R any](all iter.Seq2[Hit[any], error]) iter.Seq2[Hit[R], error] {
 	return func(yield func(Hit[R], error) bool) {
-		all(func(hit Hit[any], err error) bool { return yield(typedHit[R](hit), err) })
+		r.core.inPages(ctx, c, 16, func(hit Hit[any], err error) bool { return yield(typedHit[R](hit), err) })
 	}
 }
 
@@ -187,13 +186,13 @@ func (r GlobalRange[K, R]) Count(ctx context.Context, c Caller) (int, error) {
 	return r.core.count(ctx, c)
 }
 
-func (r globalRange) count(ctx context.Context, c Caller) (int, error) {
-	count := 0
-	for _, err := range r.inPages(ctx, c, largestPage) {
-		if err != nil {
-			return 0, err
-		}
-		count++
+func (r globalRange) count(ctx context.Context, c Caller) (count int, err error) {
+	r.inPages(ctx, c, largestPage, func(_ Hit[any], failure error) bool {
+		count, err = count+1, failure
+		return true
+	})
+	if err != nil {
+		return 0, err
 	}
 	return count, nil
 }
@@ -201,24 +200,20 @@ func (r globalRange) count(ctx context.Context, c Caller) (int, error) {
 const largestPage = 512
 
 // inPages doubles the size of its pages, since each row costs a read and many loops end early.
-//
-//go:noinline
-func (r globalRange) inPages(ctx context.Context, c Caller, size int) iter.Seq2[Hit[any], error] {
-	return func(yield func(Hit[any], error) bool) {
-		for rest, cursor := r, ""; ; rest.including, size = nil, min(2*size, largestPage) {
-			page, err := rest.page(ctx, c, cursor, size)
-			if err != nil {
-				yield(Hit[any]{}, err)
+func (r globalRange) inPages(ctx context.Context, c Caller, size int, yield func(Hit[any], error) bool) {
+	for cursor := ""; ; r.including, size = nil, min(2*size, largestPage) {
+		page, err := r.page(ctx, c, cursor, size)
+		if err != nil {
+			yield(Hit[any]{}, err)
+			return
+		}
+		for _, hit := range page.Rows {
+			if !yield(hit, nil) {
 				return
 			}
-			for _, hit := range page.Rows {
-				if !yield(hit, nil) {
-					return
-				}
-			}
-			if cursor = page.Next; cursor == "" {
-				return
-			}
+		}
+		if cursor = page.Next; cursor == "" {
+			return
 		}
 	}
 }

@@ -8,7 +8,10 @@ import (
 )
 
 // An IndexOf finds the rows of a table by another key, of type K. It is safe for concurrent use.
-type IndexOf[K, R any] struct{ core *index }
+type IndexOf[K, R any] struct {
+	_    [0]func(*K, *R)
+	core *index
+}
 
 // index is the core of an IndexOf.
 type index struct {
@@ -26,7 +29,7 @@ type index struct {
 //
 // Call Index in package variables. It panics like Table, and if the table has 16 indexes.
 func Index[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K) *IndexOf[K, R] {
-	return &IndexOf[K, R]{t.core.addIndex(name, oneKey(key))}
+	return &IndexOf[K, R]{core: t.core.addIndex(name, oneKey(key))}
 }
 
 // MultiIndex is [Index] for rows that have any number of keys, such as their tags. A row without keys is left out, and a key that keys returns
@@ -40,7 +43,7 @@ func Index[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K
 //
 // A build may replace an Index with a MultiIndex of the same name, or the reverse. That has the effect of a new [IndexOf.Version].
 func MultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, keys func(R) []K) *IndexOf[K, R] {
-	return &IndexOf[K, R]{t.core.addIndex(name, manyKeys(keys))}
+	return &IndexOf[K, R]{core: t.core.addIndex(name, manyKeys(keys))}
 }
 
 func (t *table) addIndex(name string, keys *rowKeys) *index {
@@ -94,4 +97,6 @@ func (x *index) setVersion(n int) {
 }
 
 // In returns the rows in the order of the index. See [TableOf.In].
-func (x *IndexOf[K, R]) In(meta Meta) Range[K, R] { return Range[K, R]{x.core.of.in(&meta, x.core)} }
+func (x *IndexOf[K, R]) In(meta Meta) Range[K, R] {
+	return Range[K, R]{core: x.core.of.in(&meta, x.core)}
+}

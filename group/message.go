@@ -138,7 +138,7 @@ func (o *operation) reply(operation, from string, payload, result []byte, failur
 	return encodeReply(c, operation, reply.Interface(), rules)
 }
 
-// The positions of the fields of a Reply.
+// The positions of the fields of a Reply. Their order is also that of its stored bytes.
 const (
 	replyFrom = iota
 	replyArg

@@ -40,7 +40,7 @@ const (
 // A program may replace Define by DefineObject. Each group then becomes an object with its next command, once all nodes run a release that has
 // objects, unless its state is too large. It stays an object if the program goes back to Define.
 func DefineObject[S any](name string, new func() *S) *Definition[S] {
-	return &Definition[S]{newDefinition(name, stateTypeOf(new), true)}
+	return &Definition[S]{core: newDefinition(name, stateTypeOf(new), true)}
 }
 
 // MaxStateBytes sets how large the encoded state of an object may be: 1 byte to 8 MiB, and 1 MiB by default. A command that makes it grow

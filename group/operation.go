@@ -22,7 +22,10 @@ type None struct{}
 
 // An Operation is a command or a query on a state of type S, with an argument of type A and a result of type R. It is safe
 // for concurrent use.
-type Operation[S, A, R any] struct{ core *operation }
+type Operation[S, A, R any] struct {
+	_    [0]func(*S, *A, *R)
+	core *operation
+}
 
 // operation is the core of an Operation or Operation0.
 type operation struct {
@@ -50,24 +53,24 @@ type operationFunc struct {
 // Call it in package variables. It panics if the name is invalid or taken, if A or R cannot be encoded (see [Define]), or if
 // a node already uses the type.
 func Command[S, A, R any](d *Definition[S], name string, fn func(*S, A) (R, error)) *Operation[S, A, R] {
-	return &Operation[S, A, R]{d.core.addOperation(name, false, withoutMeta(fn))}
+	return &Operation[S, A, R]{core: d.core.addOperation(name, false, withoutMeta(fn))}
 }
 
 // CommandWithMeta is [Command] for a function that needs a [Meta]: to use tables, streams, timers, effects, messages, [End] or the time.
 func CommandWithMeta[S, A, R any](d *Definition[S], name string, fn func(Meta, *S, A) (R, error)) *Operation[S, A, R] {
-	return &Operation[S, A, R]{d.core.addOperation(name, false, withMeta(fn))}
+	return &Operation[S, A, R]{core: d.core.addOperation(name, false, withMeta(fn))}
 }
 
 // Query adds a query to a type. fn must not change the state: it runs concurrently with other queries. Otherwise Query is
 // like [Command].
 func Query[S, A, R any](d *Definition[S], name string, fn func(*S, A) (R, error)) *Operation[S, A, R] {
-	return &Operation[S, A, R]{d.core.addOperation(name, true, withoutMeta(fn))}
+	return &Operation[S, A, R]{core: d.core.addOperation(name, true, withoutMeta(fn))}
 }
 
 // QueryWithMeta is [Query] for a function that needs a [Meta], usually to read tables and streams. Use [Meta.Now] for
 // the current time: [Meta].Time is that of the group's last log entry, so in an idle group it may be long ago.
 func QueryWithMeta[S, A, R any](d *Definition[S], name string, fn func(Meta, *S, A) (R, error)) *Operation[S, A, R] {
-	return &Operation[S, A, R]{d.core.addOperation(name, true, withMeta(fn))}
+	return &Operation[S, A, R]{core: d.core.addOperation(name, true, withMeta(fn))}
 }
 
 //go:noinline

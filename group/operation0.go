@@ -7,26 +7,30 @@ import (
 )
 
 // An Operation0 is an [Operation] without an argument.
-type Operation0[S, R any] struct{ core *operation }
+type Operation0[S, R any] struct {
+	_    [0]*S
+	_    [0]*R
+	core *operation
+}
 
 // Command0 is [Command] for a function without an argument.
 func Command0[S, R any](d *Definition[S], name string, fn func(*S) (R, error)) *Operation0[S, R] {
-	return &Operation0[S, R]{d.core.addOperation(name, false, onlyState(fn))}
+	return &Operation0[S, R]{core: d.core.addOperation(name, false, onlyState(fn))}
 }
 
 // Command0WithMeta is [CommandWithMeta] for a function without an argument.
 func Command0WithMeta[S, R any](d *Definition[S], name string, fn func(Meta, *S) (R, error)) *Operation0[S, R] {
-	return &Operation0[S, R]{d.core.addOperation(name, false, withoutArgument(fn))}
+	return &Operation0[S, R]{core: d.core.addOperation(name, false, withoutArgument(fn))}
 }
 
 // Query0 is [Query] for a function without an argument.
 func Query0[S, R any](d *Definition[S], name string, fn func(*S) (R, error)) *Operation0[S, R] {
-	return &Operation0[S, R]{d.core.addOperation(name, true, onlyState(fn))}
+	return &Operation0[S, R]{core: d.core.addOperation(name, true, onlyState(fn))}
 }
 
 // Query0WithMeta is [QueryWithMeta] for a function without an argument.
 func Query0WithMeta[S, R any](d *Definition[S], name string, fn func(Meta, *S) (R, error)) *Operation0[S, R] {
-	return &Operation0[S, R]{d.core.addOperation(name, true, withoutArgument(fn))}
+	return &Operation0[S, R]{core: d.core.addOperation(name, true, withoutArgument(fn))}
 }
 
 //go:noinline

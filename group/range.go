@@ -15,7 +15,10 @@ import (
 //
 // Bounds, [Range.Reverse] and [Range.Filter] can come in any order. [Range.Skip] and [Range.Take] must come after them: otherwise, using the range
 // returns [ErrInvalidArgument].
-type Range[K, R any] struct{ core rowRange }
+type Range[K, R any] struct {
+	_    [0]func(*K, *R)
+	core rowRange
+}
 
 // rowRange is the core of a Range or Rows. The methods that narrow it change it in place.
 type rowRange struct {
@@ -25,11 +28,11 @@ type rowRange struct {
 	selection tables.Selection
 }
 
-func (r *rowRange) keys() *tables.KeyFormat {
+func (r *rowRange) keyFormat() *tables.KeyFormat {
 	if r.index != nil {
 		return r.index.keys.format
 	}
-	return r.of.keys
+	return r.of.keyFormat
 }
 
 // From keeps the rows with keys at or above key. Like all bounds, it does not depend on [Range.Reverse].
@@ -148,12 +151,12 @@ func (r *rowRange) refuse(why string) {
 }
 
 func (r *rowRange) narrow(to func(rows.Range, []byte) rows.Range, key any) {
-	r.selection.Range = to(r.selection.Range, r.keys().Encode(key))
+	r.selection.Range = to(r.selection.Range, r.keyFormat().Encode(key))
 	r.beforeWindow()
 }
 
-func (r *rowRange) match(key any, n int) { r.prefix(r.keys().Fields(key, n)) }
-func (r *rowRange) beginWith(key any)    { r.prefix(r.keys().Prefix(key)) }
+func (r *rowRange) match(key any, n int) { r.prefix(r.keyFormat().Fields(key, n)) }
+func (r *rowRange) beginWith(key any)    { r.prefix(r.keyFormat().Prefix(key)) }
 
 func (r *rowRange) prefix(prefix []byte, err error) {
 	if r.selection.Range = r.selection.Range.Prefix(prefix); err != nil {

@@ -11,7 +11,10 @@ import (
 )
 
 // A StreamOf describes the items of type T that each object of a type has, in the order in which they were appended. It is safe for concurrent use.
-type StreamOf[T any] struct{ core *stream }
+type StreamOf[T any] struct {
+	_    [0]func(*T)
+	core *stream
+}
 
 // stream is the core of a StreamOf.
 type stream struct {
@@ -125,10 +128,10 @@ type readItems struct {
 func typedStream[T any](d *definition, s *stream) *StreamOf[T] {
 	s.addQueries(d, (*Items[T])(nil), func(meta Meta, _, arg any) (any, error) {
 		r := arg.(*readItems)
-		items, err := StreamItems[T]{s, s.access(&meta)}.Read(r.After, r.Limit)
+		items, err := StreamItems[T]{of: s, tx: s.access(&meta)}.Read(r.After, r.Limit)
 		return &items, err
 	})
-	return &StreamOf[T]{s}
+	return &StreamOf[T]{core: s}
 }
 
 func (s *stream) addQueries(d *definition, items any, read func(meta Meta, state, arg any) (any, error)) {
@@ -170,11 +173,12 @@ func (s *stream) keepLast(n int) {
 
 // In returns the stream of the object in which a command or query runs. See [TableOf.In].
 func (s *StreamOf[T]) In(meta Meta) StreamItems[T] {
-	return StreamItems[T]{s.core, s.core.access(&meta)}
+	return StreamItems[T]{of: s.core, tx: s.core.access(&meta)}
 }
 
 // StreamItems is a stream in one command or query.
 type StreamItems[T any] struct {
+	_  [0]*T
 	of *stream
 	tx *tables.Tx
 }

@@ -18,15 +18,18 @@ import (
 const maxTableName = 80
 
 // A TableOf describes the rows of type R, with keys of type K, that each object of a type has. It is safe for concurrent use.
-type TableOf[K, R any] struct{ core *table }
+type TableOf[K, R any] struct {
+	_    [0]func(*K, *R)
+	core *table
+}
 
 // table is the core of a TableOf.
 type table struct {
 	declaration
-	form    *tables.Form
-	keys    *tables.KeyFormat
-	primary func(row any) []byte
-	indexes []*rowKeys
+	form      *tables.Form
+	keyFormat *tables.KeyFormat
+	primary   func(row any) []byte
+	indexes   []*rowKeys
 
 	checkKeyFields func(row any, key []byte) // nil unless they are declared
 }
@@ -47,13 +50,14 @@ type table struct {
 // Call Table in package variables. It panics if d is not from [DefineObject] or is in use, if the name is taken or is not 1 to 80 bytes of printable
 // text, if K or R break these rules, or if the type has 100 tables and streams.
 func Table[S, K, R any](d *Definition[S], name string, key func(R) K) *TableOf[K, R] {
-	return &TableOf[K, R]{d.core.addTable(name, typeAt((*R)(nil)), oneKey(key))}
+	return &TableOf[K, R]{core: d.core.addTable(name, typeAt((*R)(nil)), oneKey(key))}
 }
 
 func (d *definition) addTable(name string, row reflect.Type, key *rowKeys) *table {
 	form, badRow := tables.NewForm(name, row)
-	t := &table{form: form, keys: key.format, primary: key.one}
-	t.declaration = d.addTableOrStream(&tables.Table{Name: name, KeyShape: t.keys.Shape, Form: form, KeysOf: t.keysOf},
+	t := &table{form: form, keyFormat: key.format, primary: key.one}
+	stored := &tables.Table{Name: name, KeyShape: key.format.Shape, Form: form, KeysOf: t.keysOf}
+	t.declaration = d.addTableOrStream(stored,
 		errors.Join(checkDefinition(name, maxTableName, key.missing()), key.invalid, badRow))
 	t.table.Edit, t.table.Compare = t.editor, t.comparer
 	return t
@@ -95,7 +99,7 @@ func (t *table) decode(key, b []byte) (row any, extra tables.Extra, err error) {
 // Rows are copies: a change counts only after [Rows.Put]. A command reads its own changes, and if it fails, none of them stays. A query sees
 // the state and all tables at one moment.
 func (t *TableOf[K, R]) In(meta Meta) Rows[K, R] {
-	return Rows[K, R]{Range[K, R]{t.core.in(&meta, nil)}}
+	return Rows[K, R]{Range[K, R]{core: t.core.in(&meta, nil)}}
 }
 
 // in returns all rows, in the order of an index unless that is nil.
@@ -132,7 +136,7 @@ func (r *rowRange) put(row any, insert bool) error {
 func (r Rows[K, R]) Delete(key K) (bool, error) { return r.core.delete(&key) }
 
 func (r *rowRange) delete(key any) (bool, error) {
-	return r.tx.Delete(r.of.table, r.of.keys.Encode(key))
+	return r.tx.Delete(r.of.table, r.of.keyFormat.Encode(key))
 }
 
 // Rekey repairs a table that fails with [ErrStateMismatch] because its key function has changed. It looks at up to 1,000 rows or 512 KiB after a cursor,
@@ -179,7 +183,7 @@ func (r Rows[K, R]) Get(key K) (R, bool, error) {
 
 // get returns nil if there is no row.
 func (r *rowRange) get(key any) (any, error) {
-	encoded := r.of.keys.Encode(key)
+	encoded := r.of.keyFormat.Encode(key)
 	b, err := r.tx.Get(r.of.table, encoded)
 	if err != nil || b == nil {
 		return nil, err

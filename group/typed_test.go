@@ -558,10 +558,13 @@ func BenchmarkTypedApplyStruct(b *testing.B) {
 }
 
 func BenchmarkTypedEncodeArgument(b *testing.B) {
-	ops := newTally()
+	ops, c := newTally(), &stubCaller{err: io.EOF}
 	b.ReportAllocs()
 	for b.Loop() {
-		ops.add.On("g", tallyAdd{"a name", 5})
+		_, err := ops.add.Call(b.Context(), c, "g", tallyAdd{"a name", 5})
+		if err != io.EOF {
+			b.Fatal(err)
+		}
 	}
 }
 

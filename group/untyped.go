@@ -6,7 +6,11 @@ import "reflect"
 // type. So each generic type here is a shell around a core without type parameters, and only converts values. A core
 // gets and returns the program's values as pointers in an any, which costs no allocation.
 //
+// The blank fields of a shell take no space. They keep programs from converting it to a shell with other type
+// arguments, and a function type also keeps them from comparing it.
+//
 // Shells and cores that contain closures are marked noinline, since each inlined copy of a closure is compiled too.
+// Iterators are the exception if inlining saves their callers an allocation.
 
 // typeAt returns the type that a pointer points to. The pointer may be nil. Unlike reflect.TypeFor, it needs no code
 // for each type.

@@ -31,16 +31,15 @@ func (o *Operation[S, A, R]) Watch(ctx context.Context, c Caller, group string, 
 	return typedWatch[R](ctx, c, o.core, group, &arg)
 }
 
-//go:noinline
 func typedWatch[R any](ctx context.Context, c Caller, o *operation, group string, arg any) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
-		answers, err := o.watch(ctx, c, group, arg)
+		query, err := o.encodeWatch(group, arg)
 		if err != nil {
 			var none R
 			yield(none, err)
 			return
 		}
-		answers(func(answer []byte, failure error) bool {
+		c.Watch(ctx, group, query, o.definition.typed...)(func(answer []byte, failure error) bool {
 			var result R
 			err := o.decode(group, answer, failure, &result)
 			return yield(result, err) && (err == nil || failure != nil) // an unreadable result ends the watch
@@ -48,16 +47,12 @@ func typedWatch[R any](ctx context.Context, c Caller, o *operation, group string
 	}
 }
 
-func (o *operation) watch(ctx context.Context, c Caller, group string, arg any) (iter.Seq2[[]byte, error], error) {
+func (o *operation) encodeWatch(group string, arg any) ([]byte, error) {
 	if !o.info.Query {
 		return nil, fmt.Errorf("watch %s of group %q: %w: it is a command, and only queries can be watched",
 			o.info.Name, group, ErrInvalidArgument)
 	}
-	b, err := o.encode(group, arg)
-	if err != nil {
-		return nil, err
-	}
-	return c.Watch(ctx, group, b, o.definition.typed...), nil
+	return o.encode(group, arg)
 }
 
 // WatchJSON is [Operation.Watch] for the query named op, with its argument and results in JSON. Its errors for a query that

@@ -70,9 +70,9 @@ func (a *app) queryAll(ctx context.Context, typeName string, f group.Filter, arg
 				return c.GroupNames(ctx, typeName, page, limit)
 			})
 		},
-		Ask: func(ctx context.Context, name string) (result []byte, found bool, err error) {
+		Ask: func(ctx context.Context, name string) (any, bool, error) {
 			// Without the type, a group that has ended since it was listed does not answer from the state of a new one.
-			result, err = fetch(ctx, a, func(ctx context.Context, c *httpapi.Client) ([]byte, error) {
+			result, err := fetch(ctx, a, func(ctx context.Context, c *httpapi.Client) ([]byte, error) {
 				return c.Query(ctx, httpapi.Operation{Group: name, Name: args[0], Argument: argument}, local, stale)
 			})
 			return result, httpapi.KindOf(err) != httpapi.KindNotFound || !a.isGone(ctx, name), err
@@ -81,7 +81,8 @@ func (a *app) queryAll(ctx context.Context, typeName string, f group.Filter, arg
 	}
 	printed, failed, last := 0, 0, ""
 	for answer, err := range source.All(ctx, f.After) {
-		line := answerLine{Group: answer.Group, Result: answer.Value}
+		result, _ := answer.Value.([]byte) // the last error has none
+		line := answerLine{Group: answer.Group, Result: result}
 		if err != nil && (answer.Group == "" || concernsAll(err)) {
 			if printed > 0 {
 				fmt.Fprintf(a.errs, "fleetctl: stopped after %d groups; to continue, add --after %s\n", printed, quote.Shell(last))

@@ -25,7 +25,7 @@ type Source struct {
 	// List returns up to limit names that follow after, sorted. It returns none at the end.
 	List func(ctx context.Context, after string, limit int) ([]string, error)
 	// Ask returns the answer of a group. If the group is gone, found is false, and the scan leaves it out.
-	Ask func(ctx context.Context, name string) (answer []byte, found bool, err error)
+	Ask func(ctx context.Context, name string) (answer any, found bool, err error)
 	// Overloaded reports whether Ask should be repeated after a pause. Without that, a scan would race through the names while the
 	// fleet refuses calls.
 	Overloaded func(error) bool
@@ -34,7 +34,7 @@ type Source struct {
 // An Answer is what a group has answered.
 type Answer struct {
 	Group string
-	Value []byte
+	Value any
 }
 
 type asked struct {

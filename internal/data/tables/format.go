@@ -64,6 +64,8 @@ func (f *Form) Rename(from, to string) error {
 func (f *Form) Drop(path string) error { return f.history.Drop(path) }
 
 // Migrate lets a form with rows of type R read those of a version. Its own version is the one after the highest.
+//
+//go:noinline
 func Migrate[R, Old any](f *Form, version int, convert func(Old) (R, error)) error {
 	return f.addMigration(version, reflect.TypeFor[Old](), convert == nil, func(b []byte) (any, Extra, error) {
 		var both struct { // in one allocation

@@ -39,7 +39,8 @@ func (r Release) Build(t testing.TB, program string, todays ...string) string {
 	settings := []string{"env", "GOVERSION", "GOOS", "GOARCH", "GOFLAGS", "GOEXPERIMENT", "CGO_ENABLED"}
 	inputs, err := run(source, nil, "go", settings...)
 	must(t, err)
-	inputs = fmt.Appendf(inputs, "%q %q\n", program, todays)
+	command := []string{"build", "-buildvcs=false"}
+	inputs = fmt.Appendf(inputs, "%q %q %q\n", command, program, todays)
 	replace := make(map[string]string)
 	for _, dir := range todays {
 		for _, name := range filesBelow(t, source, dir) {
@@ -58,7 +59,7 @@ func (r Release) Build(t testing.TB, program string, todays ...string) string {
 		overlay := filepath.Join(t.TempDir(), "overlay.json")
 		text, err := json.Marshal(map[string]any{"Replace": replace})
 		must(t, errors.Join(err, os.WriteFile(overlay, text, 0o600)))
-		_, err = run(source, nil, "go", "build", "-buildvcs=false", "-overlay", overlay, "-o", path, program)
+		_, err = run(source, nil, "go", append(command, "-overlay", overlay, "-o", path, program)...)
 		must(t, err)
 	})
 	return binary
