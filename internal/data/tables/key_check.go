@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
@@ -59,7 +60,7 @@ func (m *Misfit) Is(target error) bool {
 // nothing. It is safe for concurrent use.
 type KeyChecks struct {
 	unfinished atomic.Bool
-	found      atomic.Pointer[Misfit]
+	found      atomics.Pointer[Misfit]
 
 	mu     sync.Mutex
 	sums   [2]uint64 // of rows that no other build has changed since the checks began
@@ -81,7 +82,7 @@ func (k *KeyChecks) Status() (unfinished bool, found *Misfit) {
 	if k == nil {
 		return false, nil
 	}
-	return k.unfinished.Load(), k.found.Load()
+	return k.unfinished.Load(), atomics.Load(&k.found)
 }
 
 // Follow begins all checks again if another build may have changed the rows since they were made. sum is that of all rows.
@@ -147,7 +148,7 @@ func (k *KeyChecks) publish() {
 		}
 	}
 	k.unfinished.Store(unfinished)
-	k.found.Store(found)
+	atomics.Store(&k.found, found)
 }
 
 func (k *KeyChecks) of(t *Table) *keyCheck {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
@@ -115,7 +116,7 @@ func StoredShape(space string, key, value []byte) (string, error) {
 
 // record returns what is stored about the table. Its KeyShape is empty if the table was never written.
 func (t *Table) record(from rows.Reader) (*record, error) {
-	last, sum := t.last.Load(), recordsSum(from)
+	last, sum := atomics.Load(&t.last), recordsSum(from)
 	if last != nil && sum != 0 && last.among.Load() == sum {
 		return last.record, nil
 	}
@@ -134,7 +135,7 @@ func (t *Table) record(from rows.Reader) (*record, error) {
 	if r.KeyShape != t.KeyShape {
 		return nil, &Unreadable{mismatch(t.Name, keyMark(r.KeyShape), fmt.Sprintf("its key is (%s), and (%s) in this build: a key cannot change, so copy the rows to a table of another name", r.KeyShape, t.KeyShape))}
 	}
-	t.last.Store(&decodedRecord{encoded: b, record: r})
+	atomics.Store(&t.last, &decodedRecord{encoded: b, record: r})
 	return r, nil
 }
 

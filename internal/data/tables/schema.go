@@ -19,8 +19,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/edit"
@@ -57,7 +57,7 @@ type Table struct {
 	Consumers []string // each is also the name of an action
 
 	keyFields *keyFields // nil without KeyFields
-	last      atomic.Pointer[decodedRecord]
+	last      atomics.Pointer[decodedRecord]
 }
 
 // The KeyShape of a stream. That of changes is followed by the name of their table.
