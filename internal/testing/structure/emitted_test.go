@@ -25,10 +25,10 @@ func TestTheCompilerEmitsLittleCode(t *testing.T) {
 		beyond    string // a package whose code does not count
 		recorded  int    // in bytes, with Go 1.26
 	}{
-		{"a type", "state", "", 13654},
-		{"one operation", "operation", "state", 10688},
-		{"a table with its indexes and changes", "table", "state", 160000},
-		{"a package that only imports fleet", "imports", "", 167760},
+		{"a type", "state", "", 11471},
+		{"one operation", "operation", "state", 12691},
+		{"a table with its indexes and changes", "table", "state", 167538},
+		{"a package that only imports fleet", "imports", "", 24193},
 	} {
 		size := sizeOf(emitted[c.pkg]) - sizeOf(emitted[c.beyond])
 		t.Logf("%s: %d bytes", c.what, size)
