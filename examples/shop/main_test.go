@@ -17,7 +17,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -108,8 +107,6 @@ const users, items, deposit, supply = 6, 3, 100_000, 10_000
 type shoppers struct {
 	ctx    context.Context
 	fronts []string
-	// excuses is how many more temporary errors may come as 422, as they do from a front end of release 6.
-	excuses atomic.Int32
 
 	mu     sync.Mutex
 	placed map[string]bool // the orders, and whether each is open
@@ -123,12 +120,8 @@ func (s *shoppers) post(t *testing.T, path, key string, form url.Values) bool {
 		r.Header = http.Header{"Idempotency-Key": {key}, "Content-Type": {"application/x-www-form-urlencoded"}}
 		answer, err := http.DefaultClient.Do(r)
 		if err == nil {
-			body, _ := io.ReadAll(answer.Body)
+			io.Copy(io.Discard, answer.Body)
 			answer.Body.Close()
-			if answer.StatusCode == http.StatusUnprocessableEntity &&
-				strings.Contains(string(body), group.ErrIndexNotReady.Error()) && s.excuses.Add(-1) >= 0 {
-				err = group.ErrIndexNotReady
-			}
 		}
 		if err == nil && !slices.Contains([]int{429, 503, 504}, answer.StatusCode) {
 			statuses = append(statuses, answer.StatusCode)
@@ -278,9 +271,6 @@ func trade(t *testing.T, first build, backups int, disturb func([]*process, rest
 		addresses = append(addresses, ports.ForTest(t))
 	}
 	gossip, admins, s := addresses[:3], addresses[3:6], &shoppers{ctx: ctx, fronts: addresses[6:], placed: map[string]bool{}}
-	if first != today {
-		s.excuses.Store(40)
-	}
 	var all []*process
 	for i, folder := 0, t.TempDir(); i < 3; i++ {
 		all = append(all, &process{args: []string{"-data", filepath.Join(folder, fmt.Sprint(i)), "-admin", admins[i], "-gossip", gossip[i], "-join", strings.Join(gossip, ",")}})

@@ -22,6 +22,7 @@ import (
 type clubAnswers struct {
 	Clubs                map[string]*clubAnswer `json:",omitempty"`
 	Committed, Undecided []club.Enrollment      `json:",omitempty"`
+	Transfers            []club.Transfer        `json:",omitempty"` // from release 7 on
 	FollowRules          []view.FollowRule      `json:",omitempty"`
 }
 
@@ -75,6 +76,9 @@ func (a clubAnswers) inBackup() clubAnswers {
 	late := func(e club.Enrollment) bool { return strings.HasPrefix(e.Club, logPrefix) }
 	a.Committed = slices.DeleteFunc(slices.Clone(a.Committed), late)
 	a.Undecided = slices.DeleteFunc(slices.Clone(a.Undecided), late)
+	a.Transfers = slices.DeleteFunc(slices.Clone(a.Transfers), func(x club.Transfer) bool {
+		return strings.HasPrefix(x.To, logPrefix)
+	})
 	a.Clubs, a.FollowRules = maps.Clone(a.Clubs), a.FollowRules[:1]
 	maps.DeleteFunc(a.Clubs, func(name string, _ *clubAnswer) bool { return strings.HasPrefix(name, logPrefix) })
 	return a
@@ -100,6 +104,15 @@ func (f *testFleet) checkClubs(a clubAnswers) {
 	for _, e := range slices.Concat(a.Committed, a.Undecided) {
 		if added, err := club.Second.Enroll(t.Context(), node, e); !added || err != nil {
 			t.Errorf("repeating %+v gives %t, %v", e, added, err)
+		}
+	}
+	for _, x := range a.Transfers {
+		if !strings.HasSuffix(x.To, "unasked") { // it has committed
+			f.checkClub(x.From, a.Clubs[x.From])
+			f.checkClub(x.To, a.Clubs[x.To])
+		}
+		if moved, err := club.Second.Move(t.Context(), node, x); !moved || err != nil {
+			t.Errorf("repeating %+v gives %t, %v", x, moved, err)
 		}
 	}
 	var former []club.Member

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -73,7 +74,11 @@ type step struct {
 	NotInBackup     bool            `json:",omitempty"`
 }
 
-var refusals = map[string]error{"no group": group.ErrNoGroup, "key reused": group.ErrKeyReused}
+// refusals are the errors that a step can ask for.
+var refusals = map[string]error{
+	"no group": group.ErrNoGroup, "key reused": group.ErrKeyReused, "not found": group.ErrNotFound,
+	"exists": group.ErrExists, "duplicate": group.ErrDuplicate, "answer dropped": group.ErrSessionExpired,
+}
 
 // The folders that a release left behind after kill -9 open whole, and so do its backups. Both go on from there.
 func TestData(t *testing.T) {
@@ -251,6 +256,7 @@ func list(ctx context.Context, node *fleet.Node) (answers, error) {
 			return a, err
 		case strings.HasPrefix(g.Name, bulkPrefix):
 			a.Bulk++
+		case g.Type == globalindex.ShardType: // a restore gives shards new names
 		case !strings.Contains(g.Name, unlisted):
 			a.Groups = append(a.Groups, listed{g.Name, g.Type, g.Replicas, g.Unused, g.Require, g.PreferLeader})
 		}

@@ -40,8 +40,9 @@ func config(dir, name string, join ...string) fleet.Config {
 	}
 }
 
-// testFleet is three nodes in this process. Two things differ from a user's nodes: the test sets the time of their groups, so that the
-// date does not matter, and they dial only each other. The addresses in a release's folders may be anybody's by now.
+// testFleet is three or more nodes in this process. Two things differ from a user's nodes: the test sets the time of
+// their groups, so that the date does not matter, and they dial only each other. The addresses in a release's folders
+// may be anybody's by now.
 type testFleet struct {
 	t        *testing.T
 	dir      string
@@ -52,25 +53,18 @@ type testFleet struct {
 	own      sync.Map       // the addresses at which the nodes listen
 
 	// These are optional.
-	types      []group.Type                                // in place of those that config gives
-	spillBytes int64                                       // see rowstore.Options
-	poster     func(coordinator.Poster) coordinator.Poster // see deps.Node
+	types       []group.Type                                // in place of those that config gives
+	spillBytes  int64                                       // see rowstore.Options
+	poster      func(coordinator.Poster) coordinator.Poster // see deps.Node
+	name        string                                      // of the fleet
+	subscribers []string                                    // further nodes, which get no copy of the catalog
 }
 
 // start opens the nodes at a time, and waits until they are active.
 func (f *testFleet) start(now time.Time) {
 	t, clock := f.t, ClockAt(now)
-	t.Cleanup(f.stop)
-	var join []string
-	for _, name := range nodeNames {
-		c := config(f.dir, name, join...)
-		c.Local, c.Logger = true, slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
-		if f.types != nil {
-			c.Types = f.types
-		}
-		node, err := fleet.OpenWith(t.Context(), c, f.parts(c, clock))
-		must(t, err)
-		f.nodes, join = append(f.nodes, node), append(join, node.GossipAddr())
+	for _, name := range slices.Concat(nodeNames, f.subscribers) {
+		f.open(name, clock)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -81,6 +75,31 @@ func (f *testFleet) start(now time.Time) {
 	}
 	wait.Wait()
 	must(t, errors.Join(errs...))
+}
+
+// open opens one more node, which joins those that run.
+func (f *testFleet) open(name string, clock scheduler.Exec) *fleet.Node {
+	c := f.config(name)
+	node, err := fleet.OpenWith(f.t.Context(), c, f.parts(c, clock))
+	must(f.t, err)
+	if len(f.nodes) == 0 {
+		f.t.Cleanup(f.stop)
+	}
+	f.nodes = append(f.nodes, node)
+	return node
+}
+
+func (f *testFleet) config(name string) fleet.Config {
+	c := config(f.dir, name)
+	for _, node := range f.nodes {
+		c.Join = append(c.Join, node.GossipAddr())
+	}
+	c.Local, c.FleetName = true, f.name
+	c.Logger = slog.New(slog.NewTextHandler(f.t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+	if f.types != nil {
+		c.Types = f.types
+	}
+	return c
 }
 
 func (f *testFleet) stop() {
@@ -102,6 +121,7 @@ func (f *testFleet) isForeign(addr string) bool {
 func (f *testFleet) parts(c fleet.Config, clock scheduler.Exec) deps.Node {
 	return deps.Node{
 		Exec: scheduler.System, Rand: rand.IntN, ID: func() uint64 { return uint64(ident.NewFleetID()) }, Poster: f.poster,
+		Holders: len(nodeNames),
 		Storage: func() (store.Store, *wal.Log, error) {
 			s, err := store.Open(c.DataDir, store.Options{Name: c.Name, Logger: c.Logger})
 			if err != nil {

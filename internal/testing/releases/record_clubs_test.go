@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,7 +25,7 @@ import (
 )
 
 // TestRecordClubs writes the directory clubs of a release, see testdata/add-release.
-func TestRecordClubs(t *testing.T) { recordInOneProcess(t, "clubs", recordClubs) }
+func TestRecordClubs(t *testing.T) { recordInOneProcess(t, "clubs", recordClubs, checkTableStorage) }
 
 // A clubScript fills clubs, and notes what they must have in the end.
 type clubScript struct {
@@ -61,12 +63,14 @@ func recordClubs(t *testing.T, work string) *recorder {
 	r.node = f.nodes[0]
 	s.awaitStalledBuilds()
 	s.leaveFunctions("db/")
+	s.leaveTransfers("db/")
 	r.backup("full.backup", nil, func() {})
 
 	s.open("log/memory", 3)
 	s.changeLeases(logPrefix)
 	s.giveHomes(logPrefix)
 	s.leaveFunctions(logPrefix)
+	s.leaveTransfers(logPrefix)
 	s.awaitStalledBuilds()
 	s.leaveQueue("log/queued")
 	return r
@@ -149,9 +153,11 @@ func (s *clubScript) leaveFunctions(prefix string) {
 	s.commit(s.enrollment(prefix+"function/done/", "a", "b"))
 
 	ordered := s.enrollment(prefix+"function/committed/", "a", "b unheard")
+	ordered.Unless = "free@" + ordered.Club
 	s.commit(ordered)
 	s.awaitHeld(protocol.RequestResolve, ordered.Club)
 	ordered = s.enrollment(prefix+"function/undecided/", "b unasked", "a")
+	ordered.Unless = "free@" + ordered.Club
 	s.abandon(ordered, ordered.Payer)
 
 	direct := s.enrollment(prefix+"function/direct/committed/", "a unheard", "b")
@@ -190,6 +196,41 @@ func (s *clubScript) abandon(e club.Enrollment, waitsFor string) {
 	go club.Second.Enroll(ctx, s.node, e)
 	s.awaitHeld(protocol.RequestPrepare, waitsFor)
 	s.Undecided = append(s.Undecided, e)
+}
+
+// leaveTransfers leaves transactions that move a unique key, as functions and as listed steps, at each stage.
+func (s *clubScript) leaveTransfers(prefix string) {
+	for kind, listed := range map[string]bool{"function": false, "listed": true} {
+		for _, to := range []string{"done/b", "committed/b unheard", "undecided/b unasked"} {
+			to = prefix + "transfer/" + kind + "/" + to
+			m := club.Member{Email: "moves@" + to, City: "Lima"}
+			x := club.Transfer{Key: "transfer", Member: m, Listed: listed}
+			x.From, x.To = s.open(path.Dir(to)+"/a", 0), s.open(to, 0)
+			s.join(x.From, m)
+			s.Clubs[x.From].Members, s.Clubs[x.To].Members = nil, []club.Member{m}
+			s.Transfers = append(s.Transfers, x)
+			s.leaveTransfer(x)
+		}
+	}
+}
+
+func (s *clubScript) leaveTransfer(x club.Transfer) {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	defer cancel()
+	if strings.HasSuffix(x.To, "unasked") {
+		go club.Second.Move(ctx, s.node, x)
+		await(s.t, func() error {
+			held, _ := os.ReadFile(heldFile(s.work, protocol.RequestPrepare, x.To))
+			steps, err := typedef.StepsFormat.Decode(held)
+			return errors.Join(err, expect(len(steps) > 0 && len(steps[0].Moves) > 0, "%+v moves no key: %+v", x, steps))
+		})
+		return
+	}
+	moved, err := club.Second.Move(ctx, s.node, x)
+	must(s.t, errors.Join(err, expect(moved, "%+v has moved no member", x)))
+	if strings.HasSuffix(x.To, "unheard") {
+		s.awaitHeld(protocol.RequestResolve, x.To)
+	}
 }
 
 // hold takes a hold, as a function does after several conflicts, and waits until the request that would end it is

@@ -27,7 +27,9 @@ import (
 
 // TestRecordHistory writes the directory history of a release, see testdata/add-release. The expected answers come from a model, and not
 // from the release, which must give them too.
-func TestRecordHistory(t *testing.T) { recordInOneProcess(t, "history", recordHistory) }
+func TestRecordHistory(t *testing.T) {
+	recordInOneProcess(t, "history", recordHistory, checkTableStorage)
+}
 
 const (
 	rewindingPrefix = "rewinding/"

@@ -42,7 +42,7 @@ func (p holdingPoster) Post(ctx context.Context, to coordinator.Address, request
 			if r.PreparesDirect() { // only its answer is held
 				p.Poster.Post(ctx, to, r)
 			}
-			must(p.t, os.WriteFile(heldFile(p.work, r.Kind, to.Name), nil, 0o600))
+			must(p.t, os.WriteFile(heldFile(p.work, r.Kind, to.Name), r.Body, 0o600))
 			if r.Kind != protocol.RequestResolve && r.Kind != protocol.RequestInquire {
 				select {}
 			}
@@ -73,7 +73,8 @@ func isHeld(to string, r protocol.Request) bool {
 	return r.Kind == protocol.RequestInquire
 }
 
-// heldFile names the file by which any node tells the recorder that it holds a request.
+// heldFile names the file by which any node tells the recorder that it holds a request. It has the
+// steps of a prepare.
 func heldFile(work string, kind protocol.RequestKind, to string) string {
 	return filepath.Join(work, fmt.Sprint("held-", kind, "-", url.PathEscape(to)))
 }

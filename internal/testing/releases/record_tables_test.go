@@ -28,10 +28,12 @@ import (
 
 // TestRecordTables writes the directory tables of a release, see testdata/add-release. It fills libraries with the first build, and deploys
 // the second build.
-func TestRecordTables(t *testing.T) { recordInOneProcess(t, "tables", recordTables) }
+func TestRecordTables(t *testing.T) { recordInOneProcess(t, "tables", recordTables, checkTableStorage) }
 
 // recordInOneProcess writes a directory of a release. It starts the test again as a process that calls record, and ends with SIGKILL.
-func recordInOneProcess(t *testing.T, dir string, record func(t *testing.T, work string) *recorder) {
+func recordInOneProcess(
+	t *testing.T, dir string, record func(t *testing.T, work string) *recorder, check func(t *testing.T, work string),
+) {
 	if Recording() == "" {
 		t.Skip("only testdata/add-release runs it")
 	}
@@ -53,7 +55,7 @@ func recordInOneProcess(t *testing.T, dir string, record func(t *testing.T, work
 	}
 	Pack(t, filepath.Join(work, "folders"), filepath.Join(out, "folders.tar.gz"))
 	Pack(t, filepath.Join(work, "backups"), filepath.Join(out, "backups.tar.gz"))
-	checkTableStorage(t, work)
+	check(t, work)
 }
 
 // spillBytes lies between the size of a library without blobs and the size of its blobs.

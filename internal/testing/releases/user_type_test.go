@@ -180,7 +180,7 @@ func types() []group.Type {
 }
 
 func typeNamed(name string) group.Type {
-	for _, t := range append(append(types(), libraryTypes()...), purses) {
+	for _, t := range append(append(append(types(), libraryTypes()...), purses), ticketTypes()...) {
 		if t.TypeName() == name {
 			return t
 		}

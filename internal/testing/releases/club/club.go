@@ -26,6 +26,16 @@ type Enrollment struct {
 	Member      Member
 	// Blind skips the lookup of the address. The commit can then be a direct transaction.
 	Blind bool
+	// Unless is an optional address that must be free too. Since nobody takes it, the commit cannot be direct.
+	Unless string `json:",omitempty"`
+}
+
+// A Transfer moves a member, and with it a unique key, from one club to another.
+type Transfer struct {
+	Key      string // the idempotency key, which From stores
+	From, To string
+	Member   Member
+	Listed   bool // it lists its steps instead of running a function
 }
 
 // A Program is one build.
@@ -106,6 +116,11 @@ func (p *Program) Enroll(ctx context.Context, c group.Caller, e Enrollment) (boo
 					return false, err
 				}
 			}
+			if e.Unless != "" {
+				if _, taken, err := p.ByEmail.Get(ctx, tx, e.Unless); taken || err != nil {
+					return false, err
+				}
+			}
 			if _, err := p.Join.Call(ctx, tx, e.Club, []Member{e.Member}); errors.Is(err, group.ErrDuplicate) {
 				return false, nil
 			} else if err != nil {
@@ -117,4 +132,24 @@ func (p *Program) Enroll(ctx context.Context, c group.Caller, e Enrollment) (boo
 			_, err := p.Pay.Call(ctx, tx, e.Club, 1)
 			return true, err
 		})
+}
+
+// Move runs a transfer, and reports whether the member has left its club. The function first tries to take the key
+// while that is still in use, so its commit also has a step that was refused a key.
+func (p *Program) Move(ctx context.Context, c group.Caller, x Transfer) (bool, error) {
+	if x.Listed {
+		leave := p.Leave.On(x.From, x.Member.Email)
+		err := group.TransactWithKey(ctx, c, x.Key, leave, p.Join.On(x.To, []Member{x.Member}))
+		return leave.Result(), err
+	}
+	return group.AtomicallyWithKey(ctx, c, p.Type.KeyIn(x.From, x.Key), func(tx group.Caller) (bool, error) {
+		if _, err := p.Join.Call(ctx, tx, x.To, []Member{x.Member}); !errors.Is(err, group.ErrDuplicate) {
+			return false, err
+		}
+		left, err := p.Leave.Call(ctx, tx, x.From, x.Member.Email)
+		if err == nil {
+			_, err = p.Join.Call(ctx, tx, x.To, []Member{x.Member})
+		}
+		return left, err
+	})
 }
