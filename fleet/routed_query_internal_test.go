@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/node/serve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -42,7 +43,7 @@ func TestCloseEndsWhileOthersAsk(t *testing.T) {
 	}
 	var asked encoded
 	_, _ = tallyLook.Call(t.Context(), &asked, "g")
-	request := rpc.AppendGroup(nil, rpc.OpQuery, route.Group, asked.body)
+	request := rpc.AppendQuery(nil, route.Group, cancellation.Ticket{}, asked.body)
 	answered := make(chan struct{}, 1)
 	var ask func()
 	ask = func() {

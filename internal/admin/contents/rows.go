@@ -45,9 +45,6 @@ func (rd *Reader) Rows(ctx context.Context, name string, f view.RowFilter, allow
 		}
 		r.Index, r.Key = f.Index, f.Key
 		found.Type, stored, err = rd.readRows(ctx, name, r, allow)
-		if err == nil && !stored.Searched && (f.Index != "" || f.Key != "") {
-			err = fmt.Errorf("%w: its leader runs release 5, which cannot search by key or index: finish the upgrade", group.ErrInvalidArgument)
-		}
 	}
 	if err != nil {
 		return fail(err)

@@ -48,11 +48,12 @@ func (in *Inspector) loadsHere(r Busiest) []traffic.GroupLoad {
 	return in.Reports.Busiest(r.Order, listLimit(r.Limit), func(id ident.GroupID) bool { return c != nil && r.List.matches(c, id) }).Groups
 }
 
-// askLoads calls take once for each group that a node reports. filtered is false if a node of release 5 has ignored the filter.
-func (in *Inspector) askLoads(ctx context.Context, r Busiest, take func(traffic.GroupLoad)) (loads map[ident.GroupID]*view.Load, filtered bool) {
-	loads, filtered = make(map[ident.GroupID]*view.Load), true
+// askLoads calls take once for each group that a node reports.
+func (in *Inspector) askLoads(
+	ctx context.Context, r Busiest, take func(traffic.GroupLoad),
+) map[ident.GroupID]*view.Load {
+	loads := make(map[ident.GroupID]*view.Load)
 	askAll(ctx, in, rpc.EncodeRequest(rpc.OpBusiest, r), func() Busy { return in.BusiestHere(r) }, func(_ ident.NodeID, b Busy, _ error) {
-		filtered = filtered && (b.Filtered || len(b.Groups) < r.Limit) // a shorter answer has all of its groups
 		for _, g := range b.Groups {
 			if loads[g.Group] == nil { // a former leader may not know yet that it is one
 				loads[g.Group] = new(view.Load(g.Load))
@@ -60,7 +61,7 @@ func (in *Inspector) askLoads(ctx context.Context, r Busiest, take func(traffic.
 			}
 		}
 	})
-	return loads, filtered
+	return loads
 }
 
 // pageWithLoads is pageOf for a question that may ask for loads, or for the groups with the most load.
@@ -73,7 +74,7 @@ func (in *Inspector) pageWithLoads(ctx context.Context, c *catalog.Machine, abou
 		for _, g := range page {
 			f.Groups = append(f.Groups, g.ID)
 		}
-		loads, _ := in.askLoads(ctx, Busiest{Order: traffic.BySize, Limit: maxListed, List: f}, func(traffic.GroupLoad) {})
+		loads := in.askLoads(ctx, Busiest{Order: traffic.BySize, Limit: maxListed, List: f}, func(traffic.GroupLoad) {})
 		return page, loads, nil
 	}
 	if about.After != "" {
@@ -82,14 +83,11 @@ func (in *Inspector) pageWithLoads(ctx context.Context, c *catalog.Machine, abou
 	filter := &loadFilter{Prefix: about.Prefix, Type: about.Type, On: on, NoShards: about.NoShards}
 	r := Busiest{Order: traffic.LoadOrder(about.By), Limit: listLimit(about.Limit), List: filter}
 	var most traffic.Busiest
-	loads, filtered := in.askLoads(ctx, r, func(g traffic.GroupLoad) {
-		if r.List.matches(c, g.Group) { // release 5 does not filter
+	loads := in.askLoads(ctx, r, func(g traffic.GroupLoad) {
+		if r.List.matches(c, g.Group) { // the other node's copy of the catalog may differ
 			most.Add(g, r.Order, r.Limit)
 		}
 	})
-	if !filtered && (about.Prefix != "" || about.Type != "" || on != 0) {
-		return nil, nil, fmt.Errorf("%w: nodes of release 5 cannot sort a filtered list: remove the filter, or finish the upgrade", group.ErrInvalidArgument)
-	}
 	page := make([]*catalog.Group, len(most.Groups))
 	for i, g := range most.Groups {
 		page[i], _ = c.GroupByID(g.Group)

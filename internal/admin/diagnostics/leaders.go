@@ -33,7 +33,6 @@ type report struct {
 	Setup      setup
 	Lags       map[string]time.Duration `msgpack:",omitempty"` // of the global indexes, by type
 
-	// Release 5 sends none of these.
 	Links        linkReport
 	Credentials  *credentials.Public `msgpack:",omitempty"`
 	LeadsCatalog bool                `msgpack:",omitempty"`

@@ -30,9 +30,9 @@ func listLimit(limit int) int {
 type Busiest struct {
 	Order traffic.LoadOrder
 	Limit int
-	// List is for lists of groups, see loadsHere. Release 5 ignores it.
+	// List is for lists of groups, see loadsHere.
 	List *loadFilter `msgpack:",omitempty"`
-	// NoShards leaves out the shards of global indexes. Release 6 ignores it.
+	// NoShards leaves out the shards of global indexes.
 	NoShards bool `msgpack:",omitempty"`
 }
 
@@ -43,7 +43,7 @@ type Busy struct {
 	Refused   []view.Refused
 	Slow      []timing.Operation `msgpack:",omitempty"`
 	Conflicts []view.Conflicts   `msgpack:",omitempty"`
-	Filtered  bool               `msgpack:",omitempty"` // the node has applied Busiest.List
+	Filtered  bool               `msgpack:",omitempty"` // the node has applied Busiest.List; only release 7 asks
 }
 
 // BusiestHere answers rpc.OpBusiest: the groups that this node leads, the calls that it has refused, its slow operations and its conflicts.
@@ -109,7 +109,7 @@ func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about api.Abou
 		for _, g := range b.Groups {
 			if _, twice := leaders[g.Group]; !twice { // a former leader may not know yet that it is one
 				leaders[g.Group] = node
-				if !r.NoShards || shown.matches(c, g.Group) { // release 6 does not filter
+				if !r.NoShards || shown.matches(c, g.Group) { // a node without a catalog does not filter
 					all.Add(g, r.Order, r.Limit)
 				}
 			}

@@ -19,13 +19,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
-// A scan can also compare the rows of an edit with those of its objects. It asks for states without columns, so a leader of release 5, which
-// ignores the edit, answers with a row that has no cells.
+// A scan can also compare the rows of an edit with those of its objects. It then asks for states without columns.
 
 // maxComparedBytes is how much of the stored rows one cursor reads before it leaves the other rows to the next request.
 const maxComparedBytes = 16 << 20
-
-var errCannotCompare = fmt.Errorf("%w: its leader runs release 5, which cannot compare rows", group.ErrInvalidArgument)
 
 // Compare returns a comparison for each change of an edit, which the caller has checked.
 func (s *Scanner) Compare(ctx context.Context, e *relation.Edit) ([]relation.Comparison, error) {
@@ -41,8 +38,6 @@ func (s *Scanner) Compare(ctx context.Context, e *relation.Edit) ([]relation.Com
 	err := s.scan(ctx, q, &question{edit: e}, func(b relation.Batch) error {
 		if b.Rows == 0 {
 			return nil
-		} else if len(b.Cells) == 0 {
-			return fmt.Errorf("object %q: %w", b.Object, errCannotCompare)
 		}
 		answers[b.Object] = new(relation.Comparison)
 		return rpc.DecodeBody(slices.Clone(b.Cells), answers[b.Object])

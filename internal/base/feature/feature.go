@@ -9,6 +9,8 @@
 //
 // A running fleet has only nodes of this release and the previous one. A group can still be at any older version: it starts at First,
 // stays behind while it is unloaded, and replays old entries from its log. So code that asks about a group keeps both behaviors for good.
+// The catalog can be at any older version too: after a fleet was upgraded while it was stopped, a missing node holds
+// it back. So a check of the fleet's version can go only if it merely spares old nodes a request.
 //
 // To change what an entry does, or to write something that the previous release cannot read:
 //
@@ -25,13 +27,14 @@ const (
 	Release4 = 4
 	Release5 = 5
 	Release6 = 6
+	Release7 = 7
 	// Newest is the newest version that this program knows.
-	Newest = 7
+	Newest = Release7
 )
 
 // Accepts reports whether this program runs beside a node whose program knows versions up to known. That is true from the previous
 // release on.
-func Accepts(known uint8) bool { return known >= Release6 }
+func Accepts(known uint8) bool { return known >= Release7 }
 
 // CanRise reports whether a program that knows versions up to known lets a fleet rise above its present version.
 func CanRise(present, known uint8) bool { return known > present }
@@ -123,30 +126,29 @@ const (
 	GlobalIndexes Feature = Release6 // objects keep indexes across objects, and the catalog records them
 	// The lease of a group can change, because followers decline a promise that they cannot keep.
 	LeaseChanges Feature = Release6
-	// A poll of a watch has a ticket, so that its query stops when the watcher leaves.
-	CanceledWatches Feature = Release6
 	// A key does not keep the answer to an attempt of a waiting command that was in vain.
 	TentativeCommands Feature = Release6
 	// The result of an edit tells whether earlier batches of its import are still there.
 	EditContinuity Feature = Release6
 )
 
-// The features that are not released yet.
+// The features of release 7.
 const (
-	ReusedNames Feature = 7 // ended groups do not count toward MaxGroups when one of their names is used again
-	Departures  Feature = 7 // a restart ends the departure of a node that an operator has drained
+	// Ended groups do not count toward MaxGroups when one of their names is used again.
+	ReusedNames Feature = Release7
+	Departures  Feature = Release7 // a restart ends the departure of a node that an operator has drained
 	// Transactions track unique keys across their objects, probes pass locks, and a hold stops the time.
-	TrackedKeys Feature = 7
+	TrackedKeys Feature = Release7
 	// In a large fleet, two nodes without a vote in the catalog exchange heartbeats only if they share another group.
-	FewLinks Feature = 7
+	FewLinks Feature = Release7
 	// In a large fleet, only a few nodes hold the table of groups, and the others follow a feed.
-	Subscribers Feature = 7
+	Subscribers Feature = Release7
 	// The catalog's snapshots have packed rows, and it takes more than a million groups.
-	PackedCatalog Feature = 7
+	PackedCatalog Feature = Release7
 	// The catalog does not take back a move that has reached its target meanwhile.
-	FinishedMoves Feature = 7
+	FinishedMoves Feature = Release7
 	// Entries drop the answers that callers have received, and those of expired sessions in an idle group.
-	Receipts Feature = 7
+	Receipts Feature = Release7
 	// Each node shares its groups with only a few others, by default in a new fleet.
-	Copysets Feature = 7
+	Copysets Feature = Release7
 )

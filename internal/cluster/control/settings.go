@@ -10,7 +10,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
@@ -33,10 +32,6 @@ const maxPauseText = 500
 func (ctl *Balancing) changeSettings(ctx context.Context, r *SettingsRequest) error {
 	if r.Pause != nil || r.Resume != nil {
 		return ctl.pauseOrResume(ctx, r)
-	}
-	if r.Limits[planner.PartnersLimit] != "" && !ctl.Versions.FleetHas(feature.Copysets) {
-		return fmt.Errorf("nodes of release 6 ignore the limit %s: finish the upgrade first: %w",
-			planner.PartnersLimit, catalog.ErrRefused)
 	}
 	set := make(map[string]string)
 	var changes []string

@@ -172,7 +172,6 @@ type finding struct {
 	proof  *globalindex.Entry // that removes the entry. It is nil if there is a row, or if the entry's claim may still be committed
 	early  *globalindex.Entry // a proof that counts only if the group that has reserved the key is gone
 	holder protocol.ID        // see globalindex.Probed
-	locks  bool               // the holder takes the key
 
 	changer protocol.ID // see globalindex.Finding.Changer
 	open    bool        // the object's next entry may take or free the key
@@ -233,7 +232,7 @@ func readFindings(entries []globalindex.Entry, answer []byte, err error) ([]find
 	}
 	found := make([]finding, len(a.Found))
 	for i, f := range a.Found {
-		found[i] = finding{rows: f.Rows, holder: a.Holder, locks: f.Held}
+		found[i] = finding{rows: f.Rows, holder: a.Holder}
 		copy(found[i].changer[:], f.Changer)
 		claims := len(f.Rows) == 0 && !f.Unsettled && a.Stamp.Group == entries[i].Stamp.Group &&
 			a.Stamp.Before(entries[i].Stamp)

@@ -41,7 +41,7 @@ func (s *Service) owners(ctx context.Context, r *globalindex.Read) (*globalindex
 // awaitTrackedKeys fails during an upgrade from release 6. It waits while a new fleet has not agreed on its version.
 func (s *Service) awaitTrackedKeys(ctx context.Context) error {
 	return s.Router.AwaitFeature(ctx, feature.TrackedKeys,
-		fmt.Errorf("%w: some nodes still run release 6", group.ErrInvalidArgument))
+		fmt.Errorf("%w: the cluster version is still that of release 6 or older", group.ErrInvalidArgument))
 }
 
 // confirmFacts serves the verb globalindex.Confirm.

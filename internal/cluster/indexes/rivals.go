@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -35,33 +34,9 @@ func (f *finding) isUndecided() bool { return f.open || f.changer != protocol.ID
 
 // peek is probe for a writer. It waits for no lock, and tells which writes are undecided.
 func (s *Service) peek(ctx context.Context, x *globalindex.Index, entries []globalindex.Entry) ([]finding, error) {
-	if !s.Router.Versions.FleetHas(feature.TrackedKeys) {
-		return s.peekRelease6(ctx, x, entries)
-	}
 	q := probeOf(x, entries, false)
 	q.Probe.Pending, q.Probe.Passes = true, true
 	return s.probeWith(ctx, x, entries, q)
-}
-
-// peekRelease6 is peek for an object whose leader may run release 6. There, only a request passes a lock, and
-// the answer does not say which rows the lock removes.
-func (s *Service) peekRelease6(
-	ctx context.Context, x *globalindex.Index, entries []globalindex.Entry,
-) ([]finding, error) {
-	limited, cancel := s.Exec.WithTimeout(ctx, claimTime/6)
-	found, err := s.probe(limited, x, entries, false)
-	late := err != nil && (limited.Err() != nil || errors.Is(err, context.DeadlineExceeded))
-	cancel()
-	if late {
-		answer, failure := s.request(ctx, entries[0].Place.Object, 0, probeOf(x, entries, false))
-		found, err = readFindings(entries, answer, failure)
-	}
-	for i := range found {
-		if f := &found[i]; f.locks && len(f.rows) == 0 || late && len(f.rows) > 0 {
-			f.changer = f.holder
-		}
-	}
-	return found, err
 }
 
 // eachObject calls f with the entries of each object, and with their positions.

@@ -116,15 +116,12 @@ var limits = []limit{
 	{name: "tolerance_percent", doc: "how far a node may be from its quota of members or leaders", number: func(l *Limits) *int { return &l.TolerancePercent }, min: 1, max: 100},
 	{name: "max_per_zone", doc: "members of one group in one zone", number: func(l *Limits) *int { return &l.MaxPerZone }, max: 31, zero: "as even as the zones allow"},
 	{
-		name: PartnersLimit, doc: "nodes with which each node shares groups, in a fleet of more than nine",
+		name: "partners", doc: "nodes with which each node shares groups, in a fleet of more than nine",
 		number: func(l *Limits) *int { return &l.Partners }, max: 1000, zero: "any",
 	},
 	{name: "large_kib", doc: "from this size a group may be placed by its bytes", number: func(l *Limits) *int { return &l.LargeKiB }, min: 1, max: 1 << 30},
 	{name: "hot_calls", doc: "from so many calls a second a group's leader may be placed by its load", number: func(l *Limits) *int { return &l.HotCalls }, min: 1, max: 1 << 30},
 }
-
-// PartnersLimit is the name of the limit that needs feature.Copysets.
-const PartnersLimit = "partners"
 
 // withFleetDefaults returns the given limits with the defaults that the fleet got when it was created.
 func withFleetDefaults(settings map[string]string, given Limits) Limits {

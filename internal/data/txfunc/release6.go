@@ -9,7 +9,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
-// This file has the lookups of an attempt during an upgrade from release 6, whose leaders do not track keys.
+// This file has the lookups of an attempt under cluster version 6, in which leaders do not track keys. A fleet that was
+// upgraded while it was stopped keeps that version for as long as one of its nodes is missing.
 //
 // A lookup in a unique index that finds a row becomes a query of that row's object, so the commit validates it like any other call. One that finds nothing
 // is a miss. Each object of the type that the function calls then gets a query that shows that it lacks the key, before its other calls. For all other

@@ -61,8 +61,7 @@ func renewHold(ctx context.Context, p Poster, to Address, id protocol.ID) typede
 		Transaction: id, Attempt: protocol.Hold, NoWait: true, Replaces: protocol.HoldRef(id[:]),
 	}.Request())
 	switch {
-	case err != nil, a.Status == protocol.StatusBusy, len(a.Body) > 0:
-		// The last is a leader of release 6, which has extended nothing.
+	case err != nil, a.Status == protocol.StatusBusy:
 		return typedef.HoldLost
 	case a.Status == protocol.StatusPending:
 		return typedef.HoldExhausted

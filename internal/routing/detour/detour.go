@@ -50,7 +50,7 @@ func isRelayable(op rpc.Operation) bool {
 	case rpc.OpRelay: // it could go in a circle
 		return false
 	case rpc.OpForwardMove, rpc.OpReadState, rpc.OpBatch, rpc.OpSeeds, rpc.OpStart, rpc.OpCreateVote,
-		rpc.OpRefuse, rpc.OpRefuseRelease4, rpc.OpRefuseRelease5, rpc.OpRecoverCatalog:
+		rpc.OpRefuse, rpc.OpRefuseRelease4, rpc.OpRefuseRelease5, rpc.OpRefuseRelease6, rpc.OpRecoverCatalog:
 		return false
 	}
 	return true
@@ -58,7 +58,7 @@ func isRelayable(op rpc.Operation) bool {
 
 const head = 1 + 8
 
-// Wrap returns the request that asks a relay to pass another on. Release 5 passes on only commands, queries and watches.
+// Wrap returns the request that asks a relay to pass another on.
 func Wrap(to ident.NodeID, request []byte) []byte {
 	b := append(make([]byte, 0, head+len(request)), byte(rpc.OpRelay))
 	return append(binary.LittleEndian.AppendUint64(b, uint64(to)), request...)
@@ -78,7 +78,7 @@ func (w *Wire) Relay(b []byte, now time.Time, reply func([]byte)) {
 	}
 	deadline, isCall := now.Add(rpc.ServeTimeout), true
 	switch rpc.Operation(inner[0]) {
-	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpQuery, rpc.OpReadIndex, rpc.OpCancelQuery:
+	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpReadIndex, rpc.OpCancelQuery:
 	case rpc.OpTicketQuery:
 		deadline = time.Time{} // its sender decides how long it may take, and cancels it
 	case rpc.OpWatch, rpc.OpTicketWatch:

@@ -8,8 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
-// Package detour relays calls around the links that heartbeats have found broken. That takes them over a second, and a node that only calls groups, or one of
-// release 5, reports on no links. So a call that could not be sent also tries a third node by itself.
+// Package detour relays calls around the links that heartbeats have found broken. That takes them over a second, and a
+// node that only calls groups reports on no links. So a call that could not be sent also tries a third node by itself.
 
 // relaySilence is for how much longer than others a node may be silent to be a relay. It may be cut off too.
 const relaySilence = time.Second

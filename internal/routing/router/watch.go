@@ -14,7 +14,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
@@ -242,22 +241,14 @@ func canceled(ctx context.Context) error {
 	return nil
 }
 
-// pollRemote is poll at another node. A node without a catalog does not know the fleet's version, so it tries a ticket first.
+// pollRemote is poll at another node. The ticket lets it stop the query when the watcher leaves.
 func (r *Router) pollRemote(ctx context.Context, route cache.Route, query []byte, known watch.Known, deadline time.Time) (watch.Answer, error) {
-	var ticket cancellation.Ticket
-	cancels := r.Versions.Assumes(feature.CanceledWatches)
-	if cancels {
-		ticket = cancellation.Ticket{Sender: uint64(r.ID), Number: r.tickets.Add(1)}
-	}
+	ticket := cancellation.Ticket{Sender: uint64(r.ID), Number: r.tickets.Add(1)}
 	a := r.ask(ctx, route, rpc.AppendWatch(nil, route.Group, ticket, known, query), deadline)
-	if cancels && rpc.IsUnreadable(a.err) {
-		cancels = false
-		a = r.ask(ctx, route, rpc.AppendWatch(nil, route.Group, cancellation.Ticket{}, known, query), deadline)
-	}
 	if a.err == nil {
 		return rpc.DecodeWatched(a.result)
 	}
-	if cancels && canceled(ctx) != nil {
+	if canceled(ctx) != nil {
 		r.Wire.CallAsync(route.Leader, rpc.AppendCancelQuery(nil, ticket), r.Exec.Now().Add(attemptTimeout), func([]byte, error) {})
 	}
 	return watch.Answer{}, a.err

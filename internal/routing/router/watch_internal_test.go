@@ -1,13 +1,9 @@
 package router
 
 import (
-	"fmt"
 	"testing"
-	"time"
 
-	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
-	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
 // Answers overtake each other, since several nodes are asked while the leader changes.
@@ -30,24 +26,4 @@ func TestHazard56_ASubscriptionKeepsTheNewestAnswer(t *testing.T) {
 			t.Errorf("step %d: answer %d is %s, want %d, %s", i+1, got.number, got.body, step.number, step.want)
 		}
 	}
-}
-
-// leaderOfRelease5 is a wire to a node that knows no watches with tickets.
-type leaderOfRelease5 struct{ rpc.Wire }
-
-func (leaderOfRelease5) CallAsync(_ ident.NodeID, request []byte, _ time.Time, done func([]byte, error)) {
-	if rpc.Operation(request[0]) == rpc.OpWatch {
-		done(rpc.AnswerBody(rpc.EncodeWatched(watch.Answer{Index: 5})), nil)
-	} else {
-		done(rpc.AnswerFor(fmt.Errorf("%w: unknown operation %d", rpc.ErrMalformedRequest, request[0])), nil)
-	}
-}
-
-func TestANodeWithoutACatalogWatchesAtALeaderOfRelease5(t *testing.T) {
-	withSlowLeader(t, 0, func(t *testing.T, r *Router) {
-		r.Wire = leaderOfRelease5{}
-		if a, err := r.poll(t.Context(), slowRoute, nil, watch.Known{}, time.Now().Add(time.Second)); a.Index != 5 {
-			t.Errorf("%+v, %v", a, err)
-		}
-	})
 }

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -36,7 +35,7 @@ type Operation uint8
 const (
 	OpCommand        Operation = iota + 1 // group(8) session(8) sequence(8) slots(4) timeout(4) body
 	OpRegister                            // group(8): opens a session
-	OpQuery                               // group(8) body: linearizable, at the leader
+	OpQuery                               // no longer served: a query without a ticket, up to release 5
 	OpReadIndex                           // group(8), and a byte if no query follows: see AppendConfirm and AppendProbe
 	OpLocate                              // router.LocateRequest: where is the group of this name
 	OpStatus                              // group(8): what the member on that node knows
@@ -83,7 +82,7 @@ const (
 	OpErase                               // erase.request: how far the node is with an erase, or how far the logs of some members go
 	OpUsage                               // traffic.Heavy: the traffic.Usage there
 	OpCopying                             // a duration: see engine.Snapshots.Copying
-	OpTicketQuery                         // group(8) ticket(16) body: an OpQuery that can be canceled
+	OpTicketQuery                         // group(8) ticket(16) body: a linearizable query at the leader
 	OpCancelQuery                         // ticket(16): nobody waits for that query any longer
 	OpRefuse                              // peers.TooOld, a list: the processes that the sender refuses because of their release
 	OpSeeds                               // groups: a resting.Seed for some of them
@@ -106,6 +105,7 @@ const (
 	OpRoutes                              // names: a router.Hint for those that have a group
 	OpReceipts                            // see receipt.Append
 	OpRoutePage                           // router.PageRequest: the routes that a client reads ahead
+	OpRefuseRelease6                      // as OpRefuse, for processes that release 7 still accepts
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
@@ -209,18 +209,15 @@ func DecodeGroup(b []byte) (g ident.GroupID, body []byte, err error) {
 
 const knownBytes = 8 + 16
 
-// AppendWatch appends an OpTicketWatch request, or an OpWatch if the ticket is zero.
+// AppendWatch appends an OpTicketWatch request.
 func AppendWatch(dst []byte, g ident.GroupID, t cancellation.Ticket, known watch.Known, query []byte) []byte {
-	if t == (cancellation.Ticket{}) {
-		dst = AppendGroup(dst, OpWatch, g, nil)
-	} else {
-		dst = appendTicket(AppendGroup(dst, OpTicketWatch, g, nil), t)
-	}
+	dst = appendTicket(AppendGroup(dst, OpTicketWatch, g, nil), t)
 	dst = binary.LittleEndian.AppendUint64(dst, known.Index)
 	return append(append(dst, known.Sum[:]...), query...)
 }
 
-// DecodeWatch reads what AppendWatch wrote. The query aliases b.
+// DecodeWatch reads what AppendWatch wrote, or an OpWatch, which release 7 sends while the cluster version is below 6.
+// The query aliases b.
 func DecodeWatch(b []byte) (g ident.GroupID, t cancellation.Ticket, known watch.Known, query []byte, err error) {
 	if len(b) > 0 && Operation(b[0]) == OpTicketWatch {
 		g, t, b, err = DecodeQuery(b)
@@ -336,12 +333,6 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string { return e.text }
 func (e *RemoteError) Unwrap() error { return e.sentinel }
-
-// IsUnreadable reports whether another node has answered with ErrMalformedRequest, as it does if its release lacks the operation. That error has no code.
-func IsUnreadable(err error) bool {
-	remote, ok := errors.AsType[*RemoteError](err)
-	return ok && strings.HasPrefix(remote.text, ErrMalformedRequest.Error())
-}
 
 // ReadAnswer returns the body of an answer, or the error that the other node returned.
 func ReadAnswer(from ident.NodeID, groupName string, b []byte) ([]byte, error) {

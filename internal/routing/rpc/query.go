@@ -17,10 +17,9 @@ func AppendQuery(dst []byte, g ident.GroupID, t cancellation.Ticket, query []byt
 	return append(appendTicket(AppendGroup(dst, OpTicketQuery, g, nil), t), query...)
 }
 
-// DecodeQuery reads what AppendQuery wrote, or an OpQuery, which release 5 sends until it knows the cluster version. The
-// query aliases b.
+// DecodeQuery reads what AppendQuery wrote. The query aliases b.
 func DecodeQuery(b []byte) (g ident.GroupID, t cancellation.Ticket, query []byte, err error) {
-	if g, query, err = DecodeGroup(b); err != nil || Operation(b[0]) == OpQuery {
+	if g, query, err = DecodeGroup(b); err != nil {
 		return g, t, query, err
 	}
 	if len(query) < ticketBytes {

@@ -13,7 +13,7 @@ var referencePages = part{
 	notRun: map[string][]string{
 		"only names a command": {
 			"fleetctl group add", "fleetctl group recover", "fleetctl group show", "fleetctl node check",
-			"fleetctl node drain", "fleetctl node forget", "go mod tidy",
+			"fleetctl node drain", "go mod tidy",
 		},
 	},
 	elsewhere: []string{"CHANGELOG.md"}, // it names commands, and tells nobody to run them

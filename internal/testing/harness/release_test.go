@@ -18,7 +18,7 @@ import (
 )
 
 // A fleet under load is upgraded node by node from the real program of the last release to today's. Before the last node is upgraded,
-// one goes back. Nodes of releases 2 to 5 are refused, so their fleets are upgraded while they are stopped. Every
+// one goes back. Nodes of releases 2 to 6 are refused, so their fleets are upgraded while they are stopped. Every
 // acknowledged command is applied once. fleetd has no type with tables, so examples/chat has such a test too.
 func TestUpgradeFromEachRelease(t *testing.T) {
 	t.Parallel()
@@ -156,7 +156,7 @@ func upgradeWhileStopped(t *testing.T, ctx context.Context, f *localfleet.Fleet,
 	settle()
 }
 
-// After the last node is upgraded, three of the twelve give up their copies of the catalog.
+// Three of the twelve nodes subscribe to the catalog, so each program gets its feed from the other one.
 func TestUpgradeOfTwelveNodes(t *testing.T) {
 	integration.OnlyMore(t)
 	today, all := Binary(t), releases.All(t)

@@ -4,16 +4,20 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/releases/club"
 )
@@ -195,5 +199,51 @@ func (f *testFleet) checkIndexes(clubs map[string]*clubAnswer) {
 		if c, err := f.nodes[0].VerifyIndex(t.Context(), club.TypeName, name); err != nil || !c.OK() || c.Keys == 0 {
 			t.Errorf("verifying the index %s gives %+v, %v", name, c, err)
 		}
+	}
+}
+
+// A fleet that is upgraded while it is stopped keeps its cluster version until all nodes are back. Until then,
+// transaction functions and unique keys must work as they did under that version.
+func TestClubsServeWhileAMissingNodeHoldsBackTheClusterVersion(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(Root(t), "testdata", "release6", "clubs")
+	text, err := os.ReadFile(filepath.Join(dir, "answers.json"))
+	must(t, err)
+	var a answers
+	must(t, json.Unmarshal(text, &a))
+	f := &testFleet{t: t, dir: Unpack(t, filepath.Join(dir, "folders.tar.gz")), types: []group.Type{club.Second.Type}}
+	clock := ClockAt(a.Killed.Add(time.Minute))
+	for _, name := range nodeNames[:2] {
+		f.open(name, clock)
+	}
+	f.activate()
+	f.awaitIndexes("email")
+
+	for round := range 4 { // with and without a lookup, functions compete for a key and for an object
+		m := club.Member{Email: fmt.Sprint(round, "@contested"), City: "Oslo"}
+		var winners atomic.Int32
+		var rivals sync.WaitGroup
+		for i := range 4 {
+			e := club.Enrollment{Key: fmt.Sprint(round, "/", i), Payer: "db/memory", Member: m, Blind: round%2 == 1}
+			e.Club = []string{"db/disk", "log/memory"}[i/2]
+			rivals.Go(func() {
+				added, err := club.Second.Enroll(t.Context(), f.nodes[i%2], e)
+				for end := time.Now().Add(patience); group.IsTemporary(err) && time.Now().Before(end); {
+					added, err = club.Second.Enroll(t.Context(), f.nodes[i%2], e)
+				}
+				if err != nil {
+					t.Errorf("%+v: %v", e, err)
+				} else if added {
+					winners.Add(1)
+				}
+			})
+		}
+		rivals.Wait()
+		if winners.Load() != 1 {
+			t.Errorf("round %d has %d winners", round, winners.Load())
+		}
+	}
+	if s, err := f.nodes[0].Status(t.Context()); err != nil || s.ClusterVersion != feature.Release6 {
+		t.Errorf("the cluster version is %d, %v", s.ClusterVersion, err)
 	}
 }

@@ -62,10 +62,16 @@ type testFleet struct {
 
 // start opens the nodes at a time, and waits until they are active.
 func (f *testFleet) start(now time.Time) {
-	t, clock := f.t, ClockAt(now)
+	clock := ClockAt(now)
 	for _, name := range slices.Concat(nodeNames, f.subscribers) {
 		f.open(name, clock)
 	}
+	f.activate()
+}
+
+// activate waits until the nodes that were opened are active.
+func (f *testFleet) activate() {
+	t := f.t
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	errs := make([]error, len(f.nodes))

@@ -36,6 +36,7 @@ type oldFleet struct {
 	Nodes   [4]*fleet.Node
 	dirs    [4]string
 	join    []string
+	Next    int // the release that Upgrade starts
 }
 
 const Current = 0 // in place of a release
@@ -93,14 +94,14 @@ func (f *oldFleet) Activate(i int) error {
 	return f.Nodes[i].Activate(ctx, f.Nodes[i].Name())
 }
 
-// Upgrade restarts nodes together with the current version.
+// Upgrade restarts nodes together with the current version, or with Next if that is set.
 func (f *oldFleet) Upgrade(nodes ...int) {
 	f.Helper()
 	for _, i := range nodes {
 		NoErrors(f.T, f.Nodes[i].Close())
 	}
 	for _, i := range nodes {
-		f.Start(i, Current)
+		f.Start(i, f.Next)
 	}
 	for _, i := range nodes {
 		NoErrors(f.T, f.Activate(i))

@@ -42,7 +42,8 @@ func (c Class) String() string {
 // LogValue makes logs show the name instead of the number.
 func (c Class) LogValue() slog.Value { return slog.StringValue(c.String()) }
 
-// Protocol versions that this package speaks.
+// Protocol versions that this package speaks. Only refused releases need version 2. They must still get through the
+// handshake, so that the Gate can tell which release they run, and that they are not lost.
 const (
 	ProtocolMin = 2
 	ProtocolMax = 3

@@ -23,7 +23,7 @@ function read(filter, shown) {
     // What looks like a UUID or base64 may be stored as text or as bytes.
     const missed = page.changes.length === 0 && !shown && seen.filter === filter;
     if (missed && binaryKey(filter.key) !== filter.key) read({ ...filter, key: binaryKey(filter.key) }, null);
-    return { ...page, exactOnly: shown?.exactOnly || !page.key_prefix, changes: [...(shown?.changes ?? []), ...page.changes] };
+    return { ...page, changes: [...(shown?.changes ?? []), ...page.changes] };
   });
 }
 
@@ -71,7 +71,6 @@ export function historyPanel(g) {
     !seen.changes && quiet('The changes of this object, if its type keeps history.'),
     page && [
       quiet(page.since ? `The history begins at ${page.since}, because ${page.cause}.` : 'The history is as old as the object.', ` It has ${bytes(page.bytes)}.`),
-      Boolean(seen.filter.key) && page.exactOnly && quiet('Changes may be missing, because the leader runs release 5 and matches only the exact text of a key.'),
       page.changes.length > 0 ? table(['Time', 'Operation', 'Token', 'Table', 'Key', 'Change', 'Fields'], page.changes.map(row), true) : quiet('No change matches.', seen.filter.key && ' Separate the parts of a key with commas, and put text in double quotes if it contains a comma.'),
     ],
     !seen.changes?.changes && outcome(seen.changes),

@@ -18,7 +18,7 @@ type RowsRequest struct {
 	Reverse      bool
 	Limit        int
 	State        bool // it also asks for StoredRows.State
-	// Index and Key are those of tables.Search. Release 5 ignores them.
+	// Index and Key are those of tables.Search.
 	Index, Key string `msgpack:",omitempty"`
 }
 
@@ -29,7 +29,7 @@ type StoredRows struct {
 	Page   []tables.StoredRow
 	More   bool
 	State  []byte // see object.Object.Data; only of an object that has Tables
-	// Searched confirms that the leader has understood the Index and Key of the request.
+	// Searched confirms that the leader has understood the Index and Key of the request. Only release 7 asks.
 	Searched bool `msgpack:",omitempty"`
 }
 

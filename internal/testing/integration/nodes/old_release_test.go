@@ -17,7 +17,7 @@ import (
 
 func TestHazard291_NodesOfOldReleasesAreRefused(t *testing.T) {
 	t.Parallel()
-	for _, release := range []int{feature.Release3, feature.Release5} {
+	for _, release := range []int{feature.Release3, feature.Release6} {
 		t.Run(fmt.Sprint("release ", release), func(t *testing.T) { testRefusal(t, release) })
 	}
 }
@@ -29,7 +29,7 @@ func testRefusal(t *testing.T, release int) {
 		// One node is upgraded by mistake, and goes back.
 		f.Start(2, current)
 		if err := f.Activate(2); err == nil || !strings.Contains(err.Error(), runsOld) ||
-			!strings.Contains(err.Error(), "release 6 first") {
+			!strings.Contains(err.Error(), "release 7 first") {
 			t.Fatalf("Activate among old nodes: %v", err)
 		}
 		if !f.Reports(2, "releases_differ", "n0", runsOld) {
@@ -75,15 +75,15 @@ func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := newOldFleet(t, 3, feature.Release5)
+		f := newOldFleet(t, 3, feature.Release6)
 		f.Upgrade(1, 2)
 		f.Start(3, current)
 		noErrors(t, f.Activate(3))
-		if !f.Reports(3, "releases_differ", "n0", "runs release 5") {
+		if !f.Reports(3, "releases_differ", "n0", "runs release 6") {
 			t.Error("the new node does not report the old one")
 		}
 		if d, err := f.Nodes[3].NodeDetail(f.Ctx, "n0"); err != nil || d.Alive ||
-			!strings.Contains(d.Reason, "runs release 5") {
+			!strings.Contains(d.Reason, "runs release 6") {
 			t.Errorf("the new node describes the old one as %+v, %v", d.Node, err)
 		}
 		time.Sleep(70 * time.Second)
@@ -137,14 +137,15 @@ func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := newOldFleet(t, 4, feature.Release6)
+		f := newOldFleet(t, 4, current)
+		f.Next = feature.Newest + 1 // no release that is accepted has an older cluster version
 		noErrors(t, f.Nodes[3].Deactivate(f.Ctx, nil))
 		f.Upgrade(0, 1)
 		if f.Reports(0, "releases_differ", "n3", "") {
 			t.Error("the drained node is reported while an active one holds back the cluster version too")
 		}
 		f.Upgrade(2)
-		f.ExpectVersion(0, feature.Release6)
+		f.ExpectVersion(0, feature.Newest)
 		if !f.Reports(0, "releases_differ", "n3", "still runs the old program") {
 			t.Errorf("the drained node that runs is not reported: %+v", f.Status(0).Problems)
 		}
@@ -153,13 +154,13 @@ func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 		}
 		noErrors(t, f.Nodes[3].Close())
 		time.Sleep(15 * time.Second)
-		f.ExpectVersion(0, feature.Release6)
-		if !f.Reports(0, "releases_differ", "n3", "stays at 6") {
+		f.ExpectVersion(0, feature.Newest)
+		if !f.Reports(0, "releases_differ", "n3", fmt.Sprint("stays at ", feature.Newest)) {
 			t.Errorf("the drained node is not reported: %+v", f.Status(0).Problems)
 		}
 		noErrors(t, f.Nodes[0].Forget(f.Ctx, "n3", false))
 		time.Sleep(15 * time.Second)
-		f.ExpectVersion(0, feature.Newest)
+		f.ExpectVersion(0, f.Next)
 		if problems := f.Status(0).Problems; len(problems) > 0 {
 			t.Errorf("problems remain: %+v", problems)
 		}
