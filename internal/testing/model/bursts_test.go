@@ -37,16 +37,27 @@ func reach(t *testing.T, missing []string, newModel func(count func(map[string]i
 	}
 }
 
+// Cases with all these features need over twenty seeds to reach every path, so only .ci/search waits for that.
 func TestBurstsReachAllPathsOfDirectTransactions(t *testing.T) {
 	integration.Only(t)
-	var features model.Features
-	if err := features.Set("bursts,upgrades,keys,errors,faults,restores"); err != nil {
-		t.Fatal(err)
+	t.Parallel()
+	disturbed := crossed(sim.DuringFault, sim.DuringBackup)
+	upgraded := append(crossed(sim.AfterUpgrade), sim.FailedSuccessors, sim.VotesAlone, sim.Releases, sim.LateCopies)
+	cases := map[string][]string{"faults,restores": disturbed, "upgrades": upgraded}
+	if integration.More() {
+		cases["upgrades,faults,restores"] = slices.Concat(disturbed, upgraded)
 	}
-	paths := append(crossed(sim.DuringFault, sim.DuringBackup, sim.AfterUpgrade), sim.FailedSuccessors, sim.VotesAlone, sim.Releases, sim.LateCopies)
-	reach(t, paths, func(count func(map[string]int64)) driver.Runner {
-		return model.New(model.Simulated(sim.CountingRig(nil, count)), features)
-	})
+	for names, paths := range cases {
+		t.Run(names, func(t *testing.T) {
+			var features model.Features
+			if err := features.Set("bursts,keys,errors," + names); err != nil {
+				t.Fatal(err)
+			}
+			reach(t, paths, func(count func(map[string]int64)) driver.Runner {
+				return model.New(model.Simulated(sim.CountingRig(nil, count)), features)
+			})
+		})
+	}
 }
 
 func TestBurstsMeetReadsOfThePastAndRewinds(t *testing.T) {
