@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 }
 
 // bench runs fleetbench and returns the JSON object that it prints. It checks that no files are left.
+// Only tests that mostly wait are parallel. The others need the processors to get results within their short loads.
 func bench(t *testing.T, args ...string) map[string]any {
 	t.Helper()
 	integration.Only(t)
@@ -80,11 +81,13 @@ func TestLoad(t *testing.T) {
 }
 
 func TestIdle(t *testing.T) {
+	t.Parallel()
 	r := bench(t, "idle", "--groups", "6", "--for", "1s", "--settle", "0")
 	positive(t, r, "added_per_s", "for_s", "disk_mb")
 }
 
 func TestStart(t *testing.T) {
+	t.Parallel()
 	for _, crash := range []string{"--crash=false", "--crash"} {
 		r := bench(t, "start", "--groups", "6", "--settle", "100ms", "--down", "0s", crash)
 		positive(t, r, "added_per_s", "active_s", "serves_s")
@@ -113,11 +116,13 @@ func TestWatch(t *testing.T) {
 }
 
 func TestFailover(t *testing.T) {
+	t.Parallel()
 	r := bench(t, "failover", "--groups", "6", "--for", "3s")
 	positive(t, r, "led", "gap_p50_s", "gap_max_s")
 }
 
 func TestRestarts(t *testing.T) {
+	t.Parallel()
 	r := bench(t, "restarts", "--groups", "6", "--restarts", "1", "--rate", "50")
 	positive(t, r, "led", "calls", "longest_ms")
 }
@@ -128,6 +133,7 @@ func TestCold(t *testing.T) {
 }
 
 func TestDeadlineEndsEverything(t *testing.T) {
+	t.Parallel()
 	integration.Only(t)
 	dir := t.TempDir()
 	root := newRoot()

@@ -3,6 +3,7 @@ package main
 import "testing"
 
 func TestZones(t *testing.T) {
+	t.Parallel()
 	r := bench(t, "zones", "--processes", "3", "--groups", "6", "--lose", "zone",
 		"--for", "1s", "--rest", "0s", "--settle", "0s")
 	positive(t, r["idle"].(map[string]any), "packets_per_s")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/client"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -100,6 +101,7 @@ func create(t *testing.T, nodes []*fleet.Node, names ...string) {
 
 // The fleet has more nodes than hold the catalog's table, so some must ask others for the routes.
 func TestTheFirstCommandIsOneRequestToTheLeader(t *testing.T) {
+	integration.Only(t) // on a busy machine, the heartbeats of so many nodes starve the fleets of the quick tests
 	f, ctx := start(t, 11), t.Context()
 	var names []string
 	for i := range 11 {

@@ -18,8 +18,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	parallel.Allow(16)
-	m.Run()
+	parallel.Main(m)
 }
 
 var errEmpty = errors.New("not enough money")

@@ -76,7 +76,8 @@ func TestHazard39_FreshNodesWithOneListFoundOneFleet(t *testing.T) {
 	}
 	for round := range rounds {
 		size := 1 + round%5
-		func() {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			t.Parallel() // each round mostly waits for gossip
 			nodes := foundTogether(t, size+round%2, size)
 			defer func() {
 				var wg sync.WaitGroup
@@ -99,12 +100,9 @@ func TestHazard39_FreshNodesWithOneListFoundOneFleet(t *testing.T) {
 				fleets[s.FleetID]++
 			}
 			if len(fleets) != 1 {
-				t.Errorf("round %d: %d nodes with a list of %d are in fleets %v", round, len(nodes), size, fleets)
+				t.Errorf("%d nodes with a list of %d are in fleets %v", len(nodes), size, fleets)
 			}
-		}()
-		if t.Failed() {
-			return
-		}
+		})
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
@@ -32,6 +33,7 @@ type subscribingFleet struct {
 }
 
 func withSubscribers(t *testing.T, test func(*subscribingFleet)) {
+	t.Parallel()
 	testbed.InBubble(t, func(t *testing.T, network *memnet.Network) {
 		f := &subscribingFleet{T: t, network: network, clubs: testbed.NewClubs().Indexed()}
 		for i := range f.nodes {
@@ -56,7 +58,7 @@ func (f *subscribingFleet) open(numbers ...int) {
 			c.Labels = onSubscribers.Require
 		}
 		parts := deps.Node{Holders: 3, Gossip: f.network.Gossip(i), Wire: f.network.Wire(i)}
-		n, err := fleet.OpenWith(f.Context(), c, parts)
+		n, err := testbed.OpenWithSmallLog(f.Context(), c, parts)
 		testbed.NoErrors(f.T, err)
 		f.Cleanup(func() { n.Close() })
 		f.nodes[i] = n
@@ -140,6 +142,7 @@ func TestHazard431_GroupsServeWithoutAnyHolderAfterARestart(t *testing.T) {
 }
 
 func TestHazard431_TheCatalogIsRecoveredWithoutAnyCopy(t *testing.T) {
+	integration.Only(t)
 	withSubscribers(t, func(f *subscribingFleet) {
 		r := f.through(3)
 		r.Has("a", 1, "ann@x")
@@ -186,6 +189,7 @@ func TestASubscriberHoldsTheTableOnlyWhileItIsNeeded(t *testing.T) {
 }
 
 func TestHazard431_ASubscriberWithANewerBackupIsRefused(t *testing.T) {
+	integration.Only(t)
 	withSubscribers(t, func(f *subscribingFleet) {
 		f.through(3).Has("a", 1, "ann@x")
 		f.stop(0, 1, 2, 3, 4, 5)
@@ -220,6 +224,7 @@ func TestASubscriberReportsTimesInUTC(t *testing.T) {
 }
 
 func TestHazard431_AStaleCopyHidesNoGroup(t *testing.T) {
+	integration.Only(t)
 	withSubscribers(t, func(f *subscribingFleet) {
 		f.through(3).Has("moved", 1, "ann@x")
 		f.stop(2)
@@ -246,6 +251,7 @@ func TestHazard431_AStaleCopyHidesNoGroup(t *testing.T) {
 }
 
 func TestHazard431_ARestoredSubscriberRevivesNoReplica(t *testing.T) {
+	integration.Only(t)
 	withSubscribers(t, func(f *subscribingFleet) {
 		r := f.through(3)
 		r.Has("a", 1, "ann@x")
@@ -272,6 +278,7 @@ func TestHazard431_ARestoredSubscriberRevivesNoReplica(t *testing.T) {
 }
 
 func TestASubscriberAddsAndRemovesGroupsWhenAnswersAreLost(t *testing.T) {
+	integration.Only(t)
 	withSubscribers(t, func(f *subscribingFleet) {
 		r, routes := f.through(5), testbed.Undoer(f.nodes[5]).Router
 		leader := slices.IndexFunc(f.nodes[:], func(n *fleet.Node) bool { return n.ID() == routes.CatalogLeader() })
@@ -314,6 +321,7 @@ func TestABorrowedTableHasAllItsParts(t *testing.T) {
 }
 
 func TestHazard431_NoRouteLeadsToARenamedGroup(t *testing.T) {
+	integration.Only(t)
 	withSubscribers(t, func(f *subscribingFleet) {
 		expect := func(node int, want int64) {
 			f.Helper()
