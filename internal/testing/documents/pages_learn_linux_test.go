@@ -17,7 +17,10 @@ var learnPages = part{
 			"fleetctl group show", "fleetctl group recover", "go test ./PACKAGE",
 			"go test -run '^$' -fuzz '^NAME$' -fuzztime 1000000x ./PACKAGE", "go run ./cmd/fleetsim --seed N …",
 		},
-		"is a step of .ci/run": {"go run ./cmd/fleetd demo"},
+		"is a step of .ci/run": {
+			"go run ./cmd/fleetd demo", "go test ./internal/testing/integration/calls -run Linearizable",
+			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/integration/nodes -run Nginx",
+		},
 		"tests or measures for minutes": {
 			"go test ./...", "RAFTFLEET_INTEGRATION=1 go test -timeout 30m ./...", ".ci/run",
 			"go run ./cmd/fleetsim --for 10m", "go run ./cmd/fleetsim --level model --seed 10000 --for 20m",
@@ -25,7 +28,7 @@ var learnPages = part{
 			"go run ./cmd/fleetsim --level platform --for 15m", "go run ./cmd/fleetchaos --platform",
 			"RAFTFLEET_SEED=$RANDOM$RANDOM go test -v -timeout 0 ./cmd/fleetctl -run TestHazard350_ -for 15m",
 			"go test ./internal/testing/mutants -mutants . -timeout 60m", "go test ./internal/testing/explore -complete",
-			"cd internal/testing/differential && go test .", "go test ./internal/testing/linearizable",
+			"cd internal/testing/differential && go test .",
 			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/harness",
 			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/documents",
 			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/worst -heavy",

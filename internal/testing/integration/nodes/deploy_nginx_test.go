@@ -1,4 +1,4 @@
-package deploy
+package nodes_test
 
 import (
 	"bufio"
@@ -51,13 +51,6 @@ type nginx struct {
 	trust        *tls.Config
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // prepareNginx writes the certificates of the proxy and the nodes.
 func prepareNginx(t *testing.T) *nginx {
 	integration.Only(t)
@@ -68,17 +61,17 @@ func prepareNginx(t *testing.T) *nginx {
 		t.Skip("there is no nginx on the PATH: run .ci/install nginx")
 	}
 	dir, err := os.MkdirTemp("", "nginx") // the path of a socket must be short
-	check(t, err)
+	noErrors(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	n := &nginx{T: t, program: program, dir: dir, trust: &tls.Config{RootCAs: x509.NewCertPool()}}
 	until := time.Now().Add(24 * time.Hour)
 	authority, ca, _, err := credentials.NewAuthority(until)
-	check(t, err)
+	noErrors(t, err)
 	n.trust.RootCAs.AppendCertsFromPEM(ca)
 	n.write("ca.pem", string(ca))
 	for name, host := range map[string]string{"proxy": "proxy.test", "node": "nodes.fleet"} {
 		certificate, key, err := authority.Issue(name, []string{host}, until)
-		check(t, err)
+		noErrors(t, err)
 		n.write(name+".pem", string(certificate))
 		n.write(name+".key", string(key))
 	}
@@ -87,7 +80,9 @@ func prepareNginx(t *testing.T) *nginx {
 
 func (n *nginx) path(name string) string { return filepath.Join(n.dir, name) }
 
-func (n *nginx) write(name, text string) { check(n.T, os.WriteFile(n.path(name), []byte(text), 0o600)) }
+func (n *nginx) write(name, text string) {
+	noErrors(n.T, os.WriteFile(n.path(name), []byte(text), 0o600))
+}
 
 // withoutTLS makes the changes that the file describes for nodes without TLS.
 func withoutTLS(conf string) string {
@@ -107,7 +102,7 @@ func (n *nginx) start(conf string, nodes ...string) {
 	n.write("nginx.conf", "daemon off; master_process off; error_log stderr; pid "+n.path("pid")+"; events {} http { access_log off;\n"+conf+"}")
 	process := exec.CommandContext(n.Context(), n.program, "-e", "stderr", "-p", n.dir, "-c", n.path("nginx.conf"))
 	process.Stderr = n.Output()
-	check(n.T, process.Start())
+	noErrors(n.T, process.Start())
 	ended := make(chan struct{})
 	go func() { process.Wait(); close(ended) }()
 	n.Cleanup(func() { <-ended })
@@ -131,7 +126,7 @@ func (n *nginx) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 // admin returns the client of fleetctl.
 func (n *nginx) admin() *httpapi.Client {
 	c, err := httpapi.NewClient(proxyURL, httpapi.ClientOptions{Token: proxyToken, TLS: n.trust.Clone(), Dial: n.dial})
-	check(n.T, err)
+	noErrors(n.T, err)
 	n.Cleanup(c.Close)
 	return c
 }
@@ -139,10 +134,10 @@ func (n *nginx) admin() *httpapi.Client {
 // firstLine returns the first line of an answer that begins with a text.
 func (n *nginx) firstLine(path, begin string) string {
 	r, err := http.NewRequestWithContext(n.Context(), http.MethodGet, proxyURL+path, nil)
-	check(n.T, err)
+	noErrors(n.T, err)
 	r.Header.Set("Authorization", "Bearer "+proxyToken)
 	answer, err := (&http.Transport{DialContext: n.dial, TLSClientConfig: n.trust.Clone(), DisableKeepAlives: true}).RoundTrip(r)
-	check(n.T, err)
+	noErrors(n.T, err)
 	defer answer.Body.Close()
 	for lines := bufio.NewReader(answer.Body); ; {
 		line, err := lines.ReadString('\n')
@@ -173,9 +168,10 @@ func watcher[T any](t *testing.T, watch iter.Seq2[T, error], format string) func
 }
 
 func TestAFleetBehindNginx(t *testing.T) {
+	t.Parallel()
 	for _, secure := range []bool{true, false} {
 		t.Run(fmt.Sprint("nodes with TLS=", secure), func(t *testing.T) {
-			n, ctx, conf := prepareNginx(t), t.Context(), read(t, "nginx/fleet.conf")
+			n, ctx, conf := prepareNginx(t), t.Context(), readDeployFile(t, "nginx/fleet.conf")
 			t.Parallel()
 			config := fleet.Config{Types: []group.Type{notes}, Admin: "127.0.0.1:0", AdminToken: proxyToken}
 			if secure {
@@ -187,7 +183,7 @@ func TestAFleetBehindNginx(t *testing.T) {
 			n.start(conf, f.Node(0).AdminAddr(), f.Node(1).AdminAddr(), f.Node(2).AdminAddr())
 			ctl := n.admin()
 			c, err := client.New(client.Config{Addresses: []string{proxyURL}, Token: proxyToken, TLS: n.trust, Dial: n.dial, CallTimeout: time.Minute})
-			check(t, err)
+			noErrors(t, err)
 			defer c.Close()
 			add := func(name, text string, want int) {
 				t.Helper()
@@ -198,10 +194,10 @@ func TestAFleetBehindNginx(t *testing.T) {
 
 			for _, name := range []string{"room/42", "a/../b", "..", "/", "50% ü?"} {
 				_, err := ctl.Call(ctx, httpapi.Operation{Type: "note", Group: name, Name: "append", Argument: []byte(`"x"`)}, "")
-				check(t, err)
+				noErrors(t, err)
 				add(name, "x", 2)
 			}
-			check(t, httpapi.RemoveGroup.Send(ctx, ctl, "a/../b", httpapi.RemoveBody{}))
+			noErrors(t, httpapi.RemoveGroup.Send(ctx, ctl, "a/../b", httpapi.RemoveBody{}))
 
 			overHTTP := watcher(t, ctl.Watch(ctx, httpapi.Operation{Group: "room/42", Name: "length"}), "%s")
 			overStream := watcher(t, noteLength.Watch(ctx, c, "room/42"), "%d")
@@ -224,9 +220,12 @@ func TestAFleetBehindNginx(t *testing.T) {
 				add(fmt.Sprint("big", i), noise.String(), noise.Len())
 			}
 			var backup bytes.Buffer
-			check(t, ctl.Backup(ctx, view.Selection{}, nil, func(r io.Reader) error { _, err := backup.ReadFrom(r); return err }))
+			noErrors(t, ctl.Backup(ctx, view.Selection{}, nil, func(r io.Reader) error {
+				_, err := backup.ReadFrom(r)
+				return err
+			}))
 			_, err = ctl.Restore(ctx, io.MultiReader(&backup), view.RestoreOptions{Selection: view.Selection{Names: []string{"big2"}}, As: "copy"})
-			check(t, err)
+			noErrors(t, err)
 			add("copy", "x", noise.Len()+1)
 
 			f.Stop(0) // nginx has given the stream to the first node
@@ -237,6 +236,7 @@ func TestAFleetBehindNginx(t *testing.T) {
 }
 
 func TestNginxSendsAChangeOnlyOnce(t *testing.T) {
+	t.Parallel()
 	n := prepareNginx(t)
 	var requests atomic.Int32
 	dying := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
@@ -244,7 +244,7 @@ func TestNginxSendsAChangeOnlyOnce(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	defer dying.Close()
-	n.start(withoutTLS(read(t, "nginx/fleet.conf")), dying.Listener.Addr().String())
+	n.start(withoutTLS(readDeployFile(t, "nginx/fleet.conf")), dying.Listener.Addr().String())
 	_, command := n.admin().Call(t.Context(), httpapi.Operation{Group: "a", Name: "append"}, "")
 	for _, err := range []error{command, httpapi.RemoveGroup.Send(t.Context(), n.admin(), "a", httpapi.RemoveBody{})} {
 		if e, ok := errors.AsType[*httpapi.Error](err); !ok || e.Outcome != httpapi.OutcomeUnknown || e.Status != http.StatusBadGateway {

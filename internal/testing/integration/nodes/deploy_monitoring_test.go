@@ -1,5 +1,4 @@
-// Package deploy has no code. Its test holds the files of this folder against the programs.
-package deploy
+package nodes_test
 
 import (
 	"context"
@@ -23,9 +22,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-func read(t *testing.T, path string) string {
+// deployDir holds the deployment files, which the tests in deploy_*_test.go check against real nodes.
+const deployDir = "../../../../deploy/"
+
+func readDeployFile(t *testing.T, path string) string {
 	t.Helper()
-	text, err := os.ReadFile(path)
+	text, err := os.ReadFile(deployDir + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +43,7 @@ func expressions(t *testing.T) (dashboard, alerts []string) {
 			Targets     []struct{ Expr string }
 		}
 	}
-	if err := json.Unmarshal([]byte(read(t, "grafana/raftfleet.json")), &d); err != nil {
+	if err := json.Unmarshal([]byte(readDeployFile(t, "grafana/raftfleet.json")), &d); err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range d.Panels {
@@ -52,7 +54,8 @@ func expressions(t *testing.T) (dashboard, alerts []string) {
 			dashboard = append(dashboard, target.Expr)
 		}
 	}
-	for _, m := range regexp.MustCompile(`(?m)^        expr: (.*(?:\n          .*)*)`).FindAllStringSubmatch(read(t, "prometheus/alerts.yml"), -1) {
+	expr := regexp.MustCompile(`(?m)^        expr: (.*(?:\n          .*)*)`)
+	for _, m := range expr.FindAllStringSubmatch(readDeployFile(t, "prometheus/alerts.yml"), -1) {
 		alerts = append(alerts, m[1])
 	}
 	if len(dashboard) < 20 || len(alerts) < 10 {
@@ -80,11 +83,11 @@ func scrape(t *testing.T) string {
 	if err := n.Pause(t.Context(), "test", "so that there is a problem"); err != nil {
 		t.Fatal(err)
 	}
-	get(t, n, "/v1/status") // so that there is a request
-	return get(t, n, "/metrics")
+	httpGet(t, n, "/v1/status") // so that there is a request
+	return httpGet(t, n, "/metrics")
 }
 
-func get(t *testing.T, n *fleet.Node, path string) string {
+func httpGet(t *testing.T, n *fleet.Node, path string) string {
 	t.Helper()
 	r, err := http.Get("http://" + n.AdminAddr() + path)
 	if err != nil {
@@ -105,6 +108,7 @@ var (
 
 // Each metric that a panel or an alert names exists, with its labels.
 func TestQueriesNameMetricsOfNodes(t *testing.T) {
+	t.Parallel()
 	series := make(map[string][]string) // all series by the name of their metric
 	for line := range strings.Lines(scrape(t)) {
 		if m := selector.FindStringSubmatch(line); m != nil && !strings.HasPrefix(line, "#") {
@@ -133,6 +137,7 @@ func TestQueriesNameMetricsOfNodes(t *testing.T) {
 
 // These are the checks of `promtool check metrics`.
 func TestMetricsFollowTheConventions(t *testing.T) {
+	t.Parallel()
 	problems, err := promlint.New(strings.NewReader(scrape(t))).Lint()
 	if err != nil {
 		t.Fatal(err)
@@ -146,7 +151,7 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 
 // Each alert has a section that says what to do, and links to it.
 func TestAlertsHaveTheirSection(t *testing.T) {
-	rules, page := read(t, "prometheus/alerts.yml"), read(t, "../docs/operations/alerts.md")
+	rules, page := readDeployFile(t, "prometheus/alerts.yml"), readDeployFile(t, "../docs/operations/alerts.md")
 	const link = "https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#"
 	alerts := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1)
 	for _, a := range alerts {
@@ -167,6 +172,7 @@ func TestAlertsHaveTheirSection(t *testing.T) {
 // promtool reads the alerts and the queries of the dashboard as Prometheus does, and runs the tests of the alerts.
 func TestQueriesWithPromtool(t *testing.T) {
 	integration.Only(t)
+	t.Parallel()
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool, which is part of Prometheus, is not installed. .ci/install has it")
@@ -177,8 +183,8 @@ func TestQueriesWithPromtool(t *testing.T) {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 		}
 	}
-	run("check", "rules", "prometheus/alerts.yml")
-	run("test", "rules", "prometheus/alerts_test.yml")
+	run("check", "rules", deployDir+"prometheus/alerts.yml")
+	run("test", "rules", deployDir+"prometheus/alerts_test.yml")
 
 	dashboard, _ := expressions(t)
 	type rule struct {

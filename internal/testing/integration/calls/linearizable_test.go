@@ -1,4 +1,4 @@
-package linearizable
+package calls_test
 
 import (
 	"context"
@@ -16,18 +16,20 @@ import (
 	"github.com/raftfleet/raftfleet/group/kv"
 	"github.com/raftfleet/raftfleet/group/lock"
 	"github.com/raftfleet/raftfleet/group/queue"
+	"github.com/raftfleet/raftfleet/internal/testing/linearizable"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // Clients call groups while leaders change and nodes stop. All answers must be those of one copy of the state, which gets the
 // calls one after another.
 func TestTypesAreLinearizable(t *testing.T) {
+	t.Parallel()
 	f := fleettest.Start(t, 3, kv.Type, lock.Type, queue.Type)
 	seed := seed.Of(t)
 	ctx, fail := context.WithCancelCause(t.Context())
 	defer fail(nil)
-	models := Models()
-	clients := make([][]*Client, len(models))
+	models := linearizable.Models()
+	clients := make([][]*linearizable.Client, len(models))
 	for i, m := range models {
 		name := m.Type.TypeName()
 		if err := f.Node(0).AddConsensusGroup(ctx, name, 3, m.Type); err != nil {
@@ -35,9 +37,10 @@ func TestTypesAreLinearizable(t *testing.T) {
 		}
 		for k := range 4 {
 			node := f.Node(k % 2)
-			clients[i] = append(clients[i], &Client{Number: k, Random: rand.New(rand.NewPCG(seed, uint64(10*i+k))),
-				Call: func(operation string, query bool, argument, result any) Outcome {
-					o := Outcome{Began: time.Now(), Known: true}
+			clients[i] = append(clients[i], &linearizable.Client{Number: k,
+				Random: rand.New(rand.NewPCG(seed, uint64(10*i+k))),
+				Call: func(operation string, query bool, argument, result any) linearizable.Outcome {
+					o := linearizable.Outcome{Began: time.Now(), Known: true}
 					body, err := json.Marshal(argument)
 					if err == nil {
 						body, err = group.CallJSON(ctx, node, m.Type, name, operation, body, query)
@@ -83,11 +86,11 @@ func TestTypesAreLinearizable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, m := range models {
-		t.Run(m.Type.TypeName(), func(t *testing.T) { m.expectOrder(t, clients[i]) })
+		t.Run(m.Type.TypeName(), func(t *testing.T) { expectLinearizable(t, m, clients[i]) })
 	}
 }
 
-func (m Model) expectOrder(t *testing.T, clients []*Client) {
+func expectLinearizable(t *testing.T, m linearizable.Model, clients []*linearizable.Client) {
 	var history []porcupine.Operation
 	for _, c := range clients {
 		history = append(history, c.History...)

@@ -1,4 +1,4 @@
-package deploy
+package nodes_test
 
 import (
 	"context"
@@ -16,13 +16,15 @@ import (
 )
 
 func TestTheUnitLetsGossipListTheAddressesOfTheMachine(t *testing.T) {
-	if !regexp.MustCompile(`(?m)^RestrictAddressFamilies=.*\bAF_NETLINK\b`).MatchString(read(t, "systemd/fleetd.service")) {
+	unit := readDeployFile(t, "systemd/fleetd.service")
+	if !regexp.MustCompile(`(?m)^RestrictAddressFamilies=.*\bAF_NETLINK\b`).MatchString(unit) {
 		t.Error("the unit does not allow AF_NETLINK")
 	}
 }
 
 // RaftfleetCallsFail is critical, so a caller must not be able to raise it by a mistake.
 func TestMistakesOfCallersAreNoFailedCalls(t *testing.T) {
+	t.Parallel()
 	n := fleettest.StartWith(t, fleet.Config{InMemory: true, Admin: "127.0.0.1:0", Types: builtin.Types()}).Node(0)
 	ctx := t.Context()
 	call := func(of group.Type, name, op, argument string) error {
@@ -47,7 +49,7 @@ func TestMistakesOfCallersAreNoFailedCalls(t *testing.T) {
 	}
 	failures := func(want string) {
 		t.Helper()
-		got := regexp.MustCompile(`(?m)^raftfleet_call_failures_total.*$`).FindAllString(get(t, n, "/metrics"), -1)
+		got := regexp.MustCompile(`(?m)^raftfleet_call_failures_total.*$`).FindAllString(httpGet(t, n, "/metrics"), -1)
 		if text := strings.ReplaceAll(strings.Join(got, ", "), "raftfleet_call_failures_total", ""); text != want {
 			t.Errorf("failures: %s, want %s", text, want)
 		}
@@ -72,7 +74,7 @@ func TestContainersHaveRootCertificatesAndATemporaryDirectory(t *testing.T) {
 		{"compose/compose.yaml", `read_only: true\n  tmpfs: \["/tmp:`},
 		{"kubernetes/fleetd.yaml", `(?s)\{name: tmp, mountPath: /tmp\}.*\{name: tmp, emptyDir: `},
 	} {
-		if !regexp.MustCompile(c.pattern).MatchString(read(t, c.file)) {
+		if !regexp.MustCompile(c.pattern).MatchString(readDeployFile(t, c.file)) {
 			t.Errorf("%s does not match %s", c.file, c.pattern)
 		}
 	}
