@@ -153,7 +153,7 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 		}
 		s.queries.gaveUp.Add(ticket)
 		reply(rpc.AnswerBody(nil))
-	case rpc.OpTicketQuery:
+	case rpc.OpQuery, rpc.OpTicketQuery:
 		g, ticket, query, err := rpc.DecodeQuery(b)
 		if err != nil {
 			return err

@@ -78,7 +78,7 @@ func (w *Wire) Relay(b []byte, now time.Time, reply func([]byte)) {
 	}
 	deadline, isCall := now.Add(rpc.ServeTimeout), true
 	switch rpc.Operation(inner[0]) {
-	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpReadIndex, rpc.OpCancelQuery:
+	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpQuery, rpc.OpReadIndex, rpc.OpCancelQuery:
 	case rpc.OpTicketQuery:
 		deadline = time.Time{} // its sender decides how long it may take, and cancels it
 	case rpc.OpWatch, rpc.OpTicketWatch:

@@ -35,7 +35,7 @@ type Operation uint8
 const (
 	OpCommand        Operation = iota + 1 // group(8) session(8) sequence(8) slots(4) timeout(4) body
 	OpRegister                            // group(8): opens a session
-	OpQuery                               // no longer served: a query without a ticket, up to release 5
+	OpQuery                               // group(8) body: an OpTicketQuery without a ticket, see DecodeQuery
 	OpReadIndex                           // group(8), and a byte if no query follows: see AppendConfirm and AppendProbe
 	OpLocate                              // router.LocateRequest: where is the group of this name
 	OpStatus                              // group(8): what the member on that node knows
