@@ -65,6 +65,7 @@ func typedAnswers[R any](all iter.Seq2[Answer[any], error]) iter.Seq2[Answer[R],
 	}
 }
 
+//go:noinline
 func (o *operation) each(
 	ctx context.Context, c Caller, f Filter, arg any, opts []CallOption,
 ) iter.Seq2[Answer[any], error] {

@@ -3,6 +3,8 @@ package structure
 import (
 	"cmp"
 	"fmt"
+	"go/version"
+	"maps"
 	"os/exec"
 	"regexp"
 	"runtime"
@@ -15,26 +17,24 @@ import (
 // The compiler's time follows the amount of code that it emits, and bytes are the same on every run. See "Keep generics
 // thin" in CONTRIBUTING.md.
 func TestTheCompilerEmitsLittleCode(t *testing.T) {
-	if runtime.GOARCH != "amd64" {
-		t.Skip("the sizes are recorded for amd64")
+	if runtime.GOARCH != "amd64" || version.Lang(runtime.Version()) != "go1.26" {
+		t.Skip("the sizes are recorded for Go 1.26 on amd64")
 	}
 	t.Parallel()
-	emitted := emittedIn(t, "state", "operation", "table", "imports")
-	for _, c := range []struct {
-		what, pkg string
-		beyond    string // a package whose code does not count
-		recorded  int    // in bytes, with Go 1.26
-	}{
-		{"a type", "state", "", 11471},
-		{"one operation", "operation", "state", 12691},
-		{"a table with its indexes and changes", "table", "state", 167538},
-		{"a package that only imports fleet", "imports", "", 24193},
-	} {
-		size := sizeOf(emitted[c.pkg]) - sizeOf(emitted[c.beyond])
-		t.Logf("%s: %d bytes", c.what, size)
-		if size <= 0 || size > c.recorded+c.recorded/10 {
-			t.Errorf("the compiler emits %d bytes for %s, and %d are recorded. The largest functions are:\n%s",
-				size, c.what, c.recorded, largest(emitted[c.pkg]))
+	recorded := map[string]int{ // bytes, by package in testdata
+		"state":     11471,
+		"operation": 24162,
+		"calls":     84271,
+		"table":     179009,
+		"imports":   24193,
+	}
+	emitted := emittedIn(t, slices.Sorted(maps.Keys(recorded))...)
+	for name, want := range recorded {
+		size := sizeOf(emitted[name])
+		t.Logf("%s: %d bytes", name, size)
+		if size == 0 || size > want+want/10 {
+			t.Errorf("the compiler emits %d bytes for testdata/%s, and %d are recorded. The largest functions are:\n%s",
+				size, name, want, largest(emitted[name]))
 		}
 	}
 }
