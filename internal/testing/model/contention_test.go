@@ -57,9 +57,6 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 		881100024: "",        // an object is locked while a transaction asks whether it is absent
 		991100136: "",        // a command pauses ever longer while others keep ending its object
 	} {
-		if theme == "" && !integration.More() { // it is one more seed of TestNoCallWaitsForATimeout
-			continue
-		}
 		if f := functions.NewProgress(sim.Rig(nil), theme).Try(seed); !f.Passing() {
 			t.Error(f)
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
-// found has seeds that once failed, by target. The slow tests run the first of each target, and .ci/search runs all.
+// found has seeds that once failed, by target. The quick tests leave them out.
 var found = map[string][]uint64{
 	"grouptest": {7100812, 722002682, 1491110841}, "grouptest-tables": {563562062, 3056123542},
 	"indexes": {623057721, 909278696, 10913924},
@@ -45,7 +45,7 @@ func search(t *testing.T, m driver.Runner, few, many uint64) {
 	t.Parallel()
 	s := driver.Search{First: seed.Of(t), Count: cmp.Or(*seedCount, tuning.Runs(few, many))}
 	if pinned := found[m.String()]; pinned != nil && integration.Enabled(t) {
-		s.Pinned = pinned[:tuning.Runs(1, len(pinned))]
+		s.Pinned = pinned
 	}
 	if *seedCount == 0 {
 		s.ShrinkRuns = 50

@@ -101,9 +101,6 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 		{past.Clocks, 910036},   // transactions that wait for frozen objects keep another one from freezing
 		{"", 66300141},          // a table that begins beside a migrating canary lacks its plain indexes
 	} {
-		if c.theme == "" && !integration.More() { // it is one more seed of TestHazard340_History
-			continue
-		}
 		if f := past.New(sim.Rig(nil), c.theme).Try(c.seed); !f.Passing() {
 			t.Error(f)
 		}
