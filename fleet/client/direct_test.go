@@ -16,7 +16,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/client"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -99,20 +101,34 @@ func create(t *testing.T, nodes []*fleet.Node, names ...string) {
 	}
 }
 
-// The fleet has more nodes than hold the catalog's table, so some must ask others for the routes.
 func TestTheFirstCommandIsOneRequestToTheLeader(t *testing.T) {
-	integration.Only(t) // on a busy machine, the heartbeats of so many nodes starve the fleets of the quick tests
-	f, ctx := start(t, 11), t.Context()
+	firstCommandsGoToLeaders(t, start(t, 3))
+}
+
+// The fleet has more nodes than hold the catalog's table, so some must ask others for the routes.
+func TestTheFirstCommandFindsTheLeaderThroughASubscriber(t *testing.T) {
+	// On a busy machine, the heartbeats of so many nodes starve the fleets of the quick tests.
+	integration.Only(t)
+	firstCommandsGoToLeaders(t, start(t, 11))
+}
+
+// firstCommandsGoToLeaders lets each of 11 new clients send one command.
+func firstCommandsGoToLeaders(t *testing.T, f *fleettest.Fleet) {
+	ctx, nodes := t.Context(), len(f.Nodes())
 	var names []string
 	for i := range 11 {
 		names = append(names, fmt.Sprint("wallet", i))
 	}
 	create(t, f.Nodes(), names...)
+	// Until the nodes agree on the time, their routes have no sessions, and a client reads them only once a minute.
+	for _, n := range f.Nodes() {
+		until(func() bool { return testbed.Undoer(n).Router.Count() != 0 })
+	}
 	direct := 0
 	for i, name := range names {
-		c, r := connectDirect(t, walletToken, f.Node(i))
+		c, r := connectDirect(t, walletToken, f.Node(i%nodes))
 		awaitRoute(t, c, name)
-		until(func() bool { return c.ReadyNodes() == len(names) })
+		until(func() bool { return c.ReadyNodes() == nodes })
 		is(t, 2)(add.Call(ctx, c, name, 1))
 		is(t, 0)(len(r.sent(callstream.Open, name)), nil)
 		sent := r.sent(callstream.SessionCommand, name)
@@ -121,7 +137,7 @@ func TestTheFirstCommandIsOneRequestToTheLeader(t *testing.T) {
 		}
 		c.Close()
 	}
-	if direct < 7 { // leaders may still be moving; chance would give 1
+	if direct < 7 { // leaders may still be moving; chance would give 4 among three nodes
 		t.Errorf("only %d of %d first commands were one request to the leader", direct, len(names))
 	}
 }
