@@ -162,26 +162,34 @@ func TestUpgradeOfTwelveNodes(t *testing.T) {
 	today, all := Binary(t), releases.All(t)
 	f, l := loaded(t, localfleet.Config{Binary: all[len(all)-1].Build(t, "./cmd/fleetd"), Nodes: 12}, 24)
 	ctx := within(t, 10*time.Minute)
+	awaitSubscribers(t, ctx, f, 3)
 	for _, n := range f.Nodes() {
 		must(t, n.Stop(ctx))
 		n.Binary = today
 		must(t, n.Restart(ctx))
 		progress(t, ctx, l)
 	}
-	await(t, ctx, f, "three nodes to subscribe", func(view.Status) error {
-		subscribers := 0
-		for _, n := range f.Nodes() {
-			if strings.Contains(localfleet.LastLines(n.Log, 10_000), "follows only its own groups") {
-				subscribers++
-			}
-		}
-		if subscribers < 3 {
-			return fmt.Errorf("%d do", subscribers)
-		}
-		return nil
-	})
+	awaitSubscribers(t, ctx, f, 3)
 	f.KillAll()
 	must(t, f.StartAll(ctx))
 	progress(t, ctx, l)
 	finish(t, ctx, l)
+}
+
+// awaitSubscribers waits until so many nodes have given up their copy of the catalog, and have not taken one since.
+func awaitSubscribers(t *testing.T, ctx context.Context, f *localfleet.Fleet, want int) {
+	t.Helper()
+	await(t, ctx, f, fmt.Sprint(want, " nodes to subscribe"), func(view.Status) error {
+		subscribers := 0
+		for _, n := range f.Nodes() {
+			log := localfleet.LastLines(n.Log, 10_000)
+			if strings.LastIndex(log, "follows only its own groups") > strings.LastIndex(log, "gets a copy of the catalog") {
+				subscribers++
+			}
+		}
+		if subscribers < want {
+			return fmt.Errorf("%d do", subscribers)
+		}
+		return nil
+	})
 }
