@@ -26,7 +26,6 @@ type HistoryFilter struct {
 	// KeyPrefix lets Key also select rows as RowFilter.Key does: strings need no quotes, and later parts may be left out.
 	KeyPrefix bool `msgpack:",omitempty"`
 	// JSONNames names the fields in Change.Old and Change.New by their json tags, as Row.Value does.
-	// A leader that runs release 5 ignores it.
 	JSONNames bool `msgpack:",omitempty"`
 }
 
@@ -47,7 +46,7 @@ type History struct {
 	Cause   string    `json:"cause,omitempty"`
 	Changes []Change  `json:"changes"`
 	Next    string    `json:"next,omitempty"` // empty on the last page
-	// KeyPrefix confirms that HistoryFilter.KeyPrefix has applied to this page. A leader that runs release 5 matches only exact keys.
+	// KeyPrefix confirms that HistoryFilter.KeyPrefix has applied to this page. Release 5 matches only exact keys.
 	KeyPrefix bool `json:"key_prefix,omitempty"`
 }
 

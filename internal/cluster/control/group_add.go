@@ -44,7 +44,7 @@ type AddRequest struct {
 	MaxOfType    int    // refuse the group if the fleet has as many of its type; 0: no limit
 	MaxLingering int    `msgpack:",omitempty"` // likewise, for the groups of its type that linger
 	Zone         string `msgpack:",omitempty"` // of the node that asks, see creatorZone
-	// AllowDuplicates is for Restore. A node of release 6 ignores it, and refuses the duplicates.
+	// AllowDuplicates is for Restore.
 	AllowDuplicates bool `msgpack:",omitempty"`
 
 	// These are for AddWithState, see catalog.AddGroup.

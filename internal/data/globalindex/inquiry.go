@@ -22,7 +22,6 @@ type Probe struct {
 	Places []Place `msgpack:"p"`
 	Rows   bool    `msgpack:"r,omitempty"` // the answer has the rows themselves
 	// Pending asks which writes are about to take or free the keys. Passes says that the query waits for none of them.
-	// Release 6 ignores both.
 	Pending bool `msgpack:"w,omitempty"`
 	Passes  bool `msgpack:"a,omitempty"`
 }
