@@ -69,6 +69,7 @@ func (f *insideFleet) noticesFile(count int, title string) string {
 const importedNotices = "SELECT count(*) FROM board_notices WHERE title = 'new'"
 
 func TestAnImportStopsIfItsRowsWereTakenBack(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	type past struct{ time, backup string }
 	for name, undo := range map[string]func(*insideFleet, past){

@@ -130,6 +130,7 @@ func checkShape(t *testing.T, b []byte) {
 }
 
 func TestASeedIsOneRun(t *testing.T) {
+	integration.Only(t)
 	for _, level := range []string{"group", "fleet"} {
 		args := []string{"--level", level, "--steps", "3000", "--json", "--seed"}
 		one := reported(t, command(t, append(args, "11")...).stdout)
@@ -156,6 +157,7 @@ func TestTraceTellsEvents(t *testing.T) {
 }
 
 func TestTimeEndsARun(t *testing.T) {
+	integration.Only(t)
 	got := command(t, "--for", "1s", "--json")
 	if r := reported(t, got.stdout); got.code != 0 || r.Seeds == 0 || r.Seconds < 1 || len(r.Violations) != 0 {
 		t.Errorf("status %d, %+v\n%s", got.code, r, got.stderr)

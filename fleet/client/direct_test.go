@@ -18,7 +18,6 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/client"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
-	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -91,6 +90,23 @@ func connectDirect(t *testing.T, token string, seed *fleet.Node) (*client.Client
 	return connectWith(t, config), r
 }
 
+// connectWithSession returns a new client that has learned the session of a name. Until the nodes agree on the time,
+// their routes have no sessions, and the same client would read them again only after a minute.
+func connectWithSession(t *testing.T, seed *fleet.Node, name string) (*client.Client, *recorder) {
+	for {
+		c, r := connectDirect(t, walletToken, seed)
+		until(func() bool {
+			is(t, 0)(balance.Call(t.Context(), c, "b/absent"))
+			return c.Cached() > 1
+		})
+		if c.HasSession(name) {
+			return c, r
+		}
+		c.Close()
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
 // create adds wallets with a balance of 1, and returns when all nodes can know of them.
 func create(t *testing.T, nodes []*fleet.Node, names ...string) {
 	for _, name := range names {
@@ -120,14 +136,9 @@ func firstCommandsGoToLeaders(t *testing.T, f *fleettest.Fleet) {
 		names = append(names, fmt.Sprint("wallet", i))
 	}
 	create(t, f.Nodes(), names...)
-	// Until the nodes agree on the time, their routes have no sessions, and a client reads them only once a minute.
-	for _, n := range f.Nodes() {
-		until(func() bool { return testbed.Undoer(n).Router.Count() != 0 })
-	}
 	direct := 0
 	for i, name := range names {
-		c, r := connectDirect(t, walletToken, f.Node(i%nodes))
-		awaitRoute(t, c, name)
+		c, r := connectWithSession(t, f.Node(i%nodes), name)
 		until(func() bool { return c.ReadyNodes() == nodes })
 		is(t, 2)(add.Call(ctx, c, name, 1))
 		is(t, 0)(len(r.sent(callstream.Open, name)), nil)

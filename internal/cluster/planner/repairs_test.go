@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -54,6 +55,7 @@ func TestRepairsAloneReplaceOnlyTheDeadMembers(t *testing.T) {
 }
 
 func TestALongPlanGivesWayToTheLossOfANode(t *testing.T) {
+	integration.Only(t)
 	c, began := catalog.New(), time.Unix(1000, 0)
 	apply := func(command catalog.Command) {
 		b, _ := catalog.Encode(command) // Apply then fails too

@@ -63,21 +63,36 @@ func runSeeds(t *testing.T, target model.Target, few, many uint64) {
 func TestHazard234_Grouptest(t *testing.T) { runSeeds(t, model.Grouptest, 20, 200) }
 func TestHazard234_Simulator(t *testing.T) { runSeeds(t, simulated, 1, 8) }
 func TestHazard234_Client(t *testing.T)    { runSeeds(t, model.Client, 1, 4) }
-func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 1, 4) }
 
-func TestHazard234_GrouptestTables(t *testing.T) { runSeeds(t, model.Grouptest.WithTables(), 10, 200) }
+func TestHazard234_HTTP(t *testing.T) {
+	integration.Only(t)
+	runSeeds(t, model.HTTP, 1, 4)
+}
+
+func TestHazard234_GrouptestTables(t *testing.T) {
+	integration.Only(t)
+	runSeeds(t, model.Grouptest.WithTables(), 10, 200)
+}
+
 func TestHazard234_SimulatorTables(t *testing.T) { runSeeds(t, simulated.WithTables(), 1, 8) }
-func TestHazard234_ClientTables(t *testing.T)    { runSeeds(t, model.Client.WithTables(), 1, 4) }
+
+func TestHazard234_ClientTables(t *testing.T) {
+	integration.Only(t)
+	runSeeds(t, model.Client.WithTables(), 1, 4)
+}
 
 func TestHazard234_Deploys(t *testing.T) {
+	integration.Only(t)
 	search(t, deploys.New(sim.Rig(nil), deploys.Theme(*theme)), 2, 24)
 }
 
 func TestHazard340_History(t *testing.T) {
+	integration.Only(t)
 	search(t, past.New(sim.Rig(nil), past.Theme(*theme)), 1, 24)
 }
 
 func TestHazard360_Indexes(t *testing.T) {
+	integration.Only(t)
 	search(t, indexes.New(sim.Rig(nil), indexes.Theme(*theme)), 1, 24)
 }
 

@@ -205,6 +205,7 @@ func (f *testFleet) checkIndexes(clubs map[string]*clubAnswer) {
 // A fleet that is upgraded while it is stopped keeps its cluster version until all nodes are back. Until then,
 // transaction functions and unique keys must work as they did under that version.
 func TestClubsServeWhileAMissingNodeHoldsBackTheClusterVersion(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	dir := filepath.Join(Root(t), "testdata", "release6", "clubs")
 	text, err := os.ReadFile(filepath.Join(dir, "answers.json"))

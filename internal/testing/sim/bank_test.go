@@ -22,6 +22,7 @@ func TestHazard233_ABankKeepsItsCoinsAndLetters(t *testing.T) {
 
 // The same holds if half of the transfers and audits are transaction functions.
 func TestABankWithTransactionFunctions(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, 4, []string{"calls of the bank", "letters"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs

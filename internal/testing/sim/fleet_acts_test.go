@@ -21,6 +21,7 @@ func TestHazard39_FoundersThatAreCutOffCreateOneFleet(t *testing.T) {
 
 // Nodes are drained and activated again, and an operator has allowed one move at a time.
 func TestHazard47_MovesKeepToTheLimit(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, tuning.Runs[uint64](1, 2), []string{"moves at the limit"}, oneMovePlan)
 }
@@ -45,6 +46,7 @@ func TestHazard47_WrongLimitsAreRefused(t *testing.T) {
 
 // Nodes stay away for so long that their members would be replaced, often two at a time.
 func TestHazard47_TheSafetyHoldStopsMoves(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, tuning.Runs[uint64](1, 2), []string{"moves"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound)

@@ -176,6 +176,7 @@ func TestHazard306_TheWorkOfAMove(t *testing.T) {
 
 // A member whose state is larger than its log is unloaded without a new snapshot.
 func TestHazard305_ABatchKeepsTheCommandsBehindASnapshot(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	w := newIdle(t, 2000, 0)
 	for i, n := range w.names[:idleGroups/2] {

@@ -105,6 +105,7 @@ func (r *outageRun) loseNode() {
 }
 
 func TestHazard450_ANewFleetHasCopysetsAndKeepsThemInARepair(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	runInRegions(t, firstSeed(t), 18, func(r *outageRun) {
 		r.createObjects(120)

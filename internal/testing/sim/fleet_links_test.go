@@ -35,6 +35,7 @@ func (r *outageRun) expectQuiet(when string) []*machine {
 }
 
 func TestHazard430_StrangersWatchABrokenLinkUntilItWorks(t *testing.T) {
+	integration.Only(t)
 	withNodesInRegions(t, 11, func(r *outageRun) {
 		quiet := r.expectQuiet("at first")
 		a, b := quiet[0], quiet[1]
@@ -55,6 +56,7 @@ func TestHazard430_StrangersWatchABrokenLinkUntilItWorks(t *testing.T) {
 }
 
 func TestHazard430_WrongClocksAreOutvotedWithFewLinks(t *testing.T) {
+	integration.Only(t)
 	withNodesInRegions(t, 10, func(r *outageRun) {
 		quiet := r.expectQuiet("at first")
 		voters := slices.DeleteFunc(slices.Clone(r.machines), func(m *machine) bool { return slices.Contains(quiet, m) })

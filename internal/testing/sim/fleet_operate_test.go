@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // operatorPlan has no faults but those of operate.
@@ -19,6 +21,7 @@ func TestHazard240_ADrainOutlastsRestarts(t *testing.T) {
 }
 
 func TestHazard241_ChangesOfAConfigurationAtOnceAllHold(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, 3, []string{"configurations changed at once"}, func(seed uint64) Plan { return operatorPlan(seed + 100) })
 }

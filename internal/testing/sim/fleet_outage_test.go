@@ -323,6 +323,7 @@ func (r *outageRun) awaitReturn(within time.Duration) {
 }
 
 func TestHazard365_ALinkBetweenZonesIsDead(t *testing.T) {
+	integration.Only(t)
 	withRegions(t, func(r *outageRun) {
 		r.addObjects()
 		breakFor := r.breakAtCatalog(true, false)

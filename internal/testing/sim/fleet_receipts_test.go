@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/model/rig"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
@@ -231,6 +232,7 @@ func (r *receiptRun) sendCopies() (refused int) {
 
 // TestHazard447_LateCopiesAreAppliedOnce has faults, leader changes, restarts, full disks, an upgrade and a restore.
 func TestHazard447_LateCopiesAreAppliedOnce(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for seed := range uint64(tuning.Runs(2, 40)) {
 		c := rig.Config{FillsDisks: true, Traffic: rig.Traffic{Release5: seed%2 == 1}}

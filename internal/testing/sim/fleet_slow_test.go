@@ -10,6 +10,7 @@ import (
 
 // While all disks are slow, no leadership moves. When one is, its node leads nothing until it has been well for a while.
 func TestHazard250_ASlowNodeStepsBack(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, tuning.Runs[uint64](1, 2), []string{"leaderships back"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, Sleep|Compact, Sound) // neither rooms nor lost catalogs

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // Groups with leases go quiet, sleep and are unloaded, while clocks drift and nodes pause, restart and are upgraded from release 4.
@@ -30,6 +31,7 @@ func TestHazard295_QuietLeasesHold(t *testing.T) {
 
 // Leases are turned on and off while they are attacked. Half of the groups begin without one, so that only the records of their members know of it.
 func TestHazard370_LeasesChangeUnderAttack(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	wanted := []string{"leases turned on", "leases turned off", "attacked lease", "lease reads at a quiet leader"}
 	holdUntil(t, 10, wanted, func(seed uint64) Plan {

@@ -62,6 +62,7 @@ func TestHazard217_MembersLeaveBeforeTheirSnapshots(t *testing.T) {
 
 // Followers of objects append entries while they are unloaded, and nodes crash, lose power and are cut off at any moment.
 func TestHazard293_UnloadedFollowersAppend(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, tuning.Runs[uint64](24, 100), []string{"entries of unloaded followers", "tails of leaders"}, func(seed uint64) Plan {
 		p := NewPlan(Groups, 10*seed+6, Deploy|Sleep|Crash|Power|Partition|Transfer|Reorder|Duplicate, Sound)

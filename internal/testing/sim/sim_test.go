@@ -201,6 +201,7 @@ func TestHazard55_MembersOfTwoVersionsAgree(t *testing.T) {
 // The catalog loses the majority of its voters, again and again. Operators recover it from copies that lack the last decisions, also two
 // of them at the same time, and the former voters return. Every group keeps what it acknowledged, and one catalog is left.
 func TestHazard64_65_CatalogsAreRecovered(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, tuning.Runs[uint64](1, 3), []string{"catalogs lost", "catalogs recovered", "groups confirmed"}, func(seed uint64) Plan {
 		return NewPlan(Fleets, 8*seed+7, AllFaults, Sound)

@@ -53,6 +53,7 @@ func (s *spaceRun) drainFirst() {
 }
 
 func TestHazard283_ADrainWaitsForRoomAndSaysSo(t *testing.T) {
+	integration.Only(t)
 	s := smallFleet(t, 4, 3, 4, 4, 4, 4, 4, 4, 4, 4) // n0 and n3 share a zone
 	s.leaveFree(3, 37)
 	s.Wait(25 * time.Second)

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -60,10 +61,11 @@ type goPackage struct {
 	Imports    []string
 }
 
+var listPackages = sync.OnceValues(exec.Command("go", "list", "-json=ImportPath,Imports", module+"...").Output)
+
 func packages(t *testing.T) map[string][]string {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports", module+"...")
-	out, err := cmd.Output()
+	out, err := listPackages()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}

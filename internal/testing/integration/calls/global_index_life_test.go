@@ -224,6 +224,7 @@ func TestABackupHasNoKeyTwiceWhileKeysMove(t *testing.T) {
 }
 
 func TestAnEraseReachesGlobalIndexes(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
 		c, dirs := newClubs().Indexed(), []string{t.TempDir(), t.TempDir(), t.TempDir()}

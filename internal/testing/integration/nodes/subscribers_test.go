@@ -298,6 +298,7 @@ func TestASubscriberAddsAndRemovesGroupsWhenAnswersAreLost(t *testing.T) {
 }
 
 func TestABorrowedTableHasAllItsParts(t *testing.T) {
+	integration.Only(t)
 	withSubscribers(t, func(f *subscribingFleet) {
 		routes := testbed.Undoer(f.nodes[5]).Router
 		const batches, names = 30, 400 // more than a megabyte
