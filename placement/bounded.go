@@ -12,6 +12,9 @@ type Part struct {
 	Result
 	// Omitted counts, by cause, the groups that should change too and are not among the targets. For Balance and Lead it is an estimate.
 	Omitted map[Kind]int
+	// AwaitsCooldown reports that a node has too many partners (see [Policy.Partners]), and that some of its groups are
+	// in cooldown. A plan after that cooldown may move them.
+	AwaitsCooldown bool
 }
 
 // PlanPart is like [Input.Plan], but keeps at most twice limit groups in memory, and those with a Usage. With no more than limit groups, it returns the whole plan. With
@@ -43,7 +46,7 @@ func PlanSubset(
 		m := newModel(in)
 		m.enterSharing(all)
 		m.plan()
-		return Part{Result: Result{Targets: m.targets(), Problems: m.problems()}}
+		return Part{Result: Result{Targets: m.targets(), Problems: m.problems()}, AwaitsCooldown: m.awaitsCooldown()}
 	}
 	in.Groups = nil
 	tried := make(map[[2]ident.NodeID]bool)
@@ -272,7 +275,7 @@ func (s *selection) finish() Part {
 		s.spreadAndBalance()
 	}
 	s.assignLeaders()
-	p := Part{Result{Targets: s.targets(), Problems: s.problems()}, s.omitted}
+	p := Part{Result{Targets: s.targets(), Problems: s.problems()}, s.omitted, s.awaitsCooldown()}
 	if len(p.Targets) == 0 {
 		return p
 	}

@@ -301,3 +301,42 @@ func TestPropertyExposureIsWhatTwoFailuresCost(t *testing.T) {
 		}
 	})
 }
+
+// grownFleet returns a balanced fleet of 13 nodes that began with nine, and has few partners for its large groups.
+func grownFleet(t *testing.T, seed int) Input {
+	nodes, groups := fleetOf(13), newGroups(300, 3)
+	for i := range nodes {
+		nodes[i].ID += ident.NodeID(100 * seed)
+		nodes[i].Weight = 1 + oneIf(i%5 == 0)
+	}
+	for i := range groups[:110] {
+		groups[i].Replicas = 5
+	}
+	in := planned(withPartners(nodes[:9], groups))
+	in.Nodes = nodes
+	in, _ = converge(t, in, 1000)
+	for i, g := range in.Groups {
+		in.Groups[i].InCooldown = slices.ContainsFunc(g.Members, func(id ident.NodeID) bool { return id >= nodes[9].ID })
+	}
+	in.Policy.Partners = 3
+	in, _ = converge(t, in, 1000)
+	return in
+}
+
+func TestARestartMovesNoMemberAmongCopysets(t *testing.T) {
+	for _, seed := range []int{0, 17, 26} { // without overlookRestarts, these fleets move members
+		in := grownFleet(t, seed)
+		for i, n := range in.Nodes {
+			suspect, returned := n, n
+			suspect.State, returned.Returned = Suspect, true
+			for _, step := range []Node{suspect, returned, n} {
+				var moved map[Kind]int
+				in.Nodes[i] = step
+				in, moved = converge(t, in, 1000)
+				if len(moved) > 0 {
+					t.Errorf("seed %d: members move while node %d restarts: %v", seed, i, moved)
+				}
+			}
+		}
+	}
+}

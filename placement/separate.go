@@ -20,6 +20,8 @@ func (m *model) reducePartners() (changed bool) {
 	if !m.copysets || m.partial {
 		return false
 	}
+	restarting, restore := m.overlookRestarts()
+	defer restore()
 	hopeless := make([]bool, len(m.nodes))
 	for m.effort < separationEffort {
 		var worst *node
@@ -33,11 +35,37 @@ func (m *model) reducePartners() (changed bool) {
 			break
 		}
 		ended := slices.ContainsFunc(worst.weakest(separationTries), func(p partner) bool {
-			return m.separate(worst, p.node)
+			return m.separate(worst, p.node, restarting)
 		})
 		changed, hopeless[worst.index] = changed || ended, !ended
 	}
 	return changed
+}
+
+// awaitsCooldown implements Part.AwaitsCooldown.
+func (m *model) awaitsCooldown() bool {
+	inCooldown := func(g *group) bool { return g.InCooldown }
+	return m.copysets && !m.partial && slices.ContainsFunc(m.nodes, func(n *node) bool {
+		return n.partners.excess() > 0 && slices.ContainsFunc(n.hosted, inCooldown)
+	})
+}
+
+// overlookRestarts makes the nodes that are suspect or have just returned look active until restore is called, and
+// marks them by index. The search for a separation is greedy, so with one node less it may find one that it had missed.
+// Every restart would then move groups in a balanced fleet.
+func (m *model) overlookRestarts() (restarting []bool, restore func()) {
+	restarting, before := make([]bool, len(m.nodes)), make([]Node, len(m.nodes))
+	for i, n := range m.nodes {
+		before[i] = n.Node
+		if n.State == Suspect || n.State == Active && n.Returned {
+			restarting[n.index], n.State, n.Returned = true, Active, false
+		}
+	}
+	return restarting, func() {
+		for i, n := range m.nodes {
+			n.Node = before[i]
+		}
+	}
 }
 
 // weakest returns some partners that a node could give up, beginning with the one that shares the fewest groups. It
@@ -55,10 +83,12 @@ type separation struct {
 	pair    [2]*node
 	options [2][]*node // the closest partners of each, which may replace other members
 	undo    []func()
+	touched []*node // that give or get a member
 }
 
-// separate ends the partnership of two nodes and reports true, or changes nothing.
-func (m *model) separate(a, b *node) bool {
+// separate ends the partnership of two nodes and reports true, or changes nothing. It moves no member to or from a
+// node that is restarting.
+func (m *model) separate(a, b *node, restarting []bool) bool {
 	var groups []*group
 	for _, g := range a.hosted {
 		if g.has(b) && !g.InCooldown {
@@ -84,7 +114,8 @@ func (m *model) separate(a, b *node) bool {
 				break
 			}
 		}
-		if m.membersOutside() <= before {
+		mustWait := slices.ContainsFunc(s.touched, func(n *node) bool { return restarting[n.index] })
+		if m.membersOutside() <= before && !mustWait {
 			return true
 		}
 	}
@@ -105,6 +136,7 @@ func (s *separation) move(g *group, from, to *node) {
 	cause := g.cause
 	g.shift(from, to)
 	g.because(Copyset)
+	s.touched = append(s.touched, from, to)
 	s.undo = append(s.undo, func() {
 		g.shift(to, from)
 		g.cause = cause

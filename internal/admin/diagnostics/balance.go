@@ -184,7 +184,10 @@ func balanceState(v *view.Balance, r *planner.Report, helpless string) (state, w
 	case queued > 0:
 		return view.BalanceWaiting, fmt.Sprintf("%s will change next", count(queued, "group"))
 	case !r.CooldownUntil.IsZero():
-		return view.BalanceWaiting, "nodes are unevenly loaded, but the groups that could move are in cooldown; the first one ends in " + until(r.CooldownUntil)
+		return view.BalanceWaiting, "nodes are unevenly loaded or have too many partners, but the groups that could " +
+			"move are in cooldown; the first one ends in " + until(r.CooldownUntil)
+	case v.Left > 0:
+		return view.BalanceWaiting, "the next plan will show whether more groups should move"
 	}
 	if len(v.Returned) > 0 {
 		noun := "node"

@@ -30,6 +30,9 @@ func (p *Planner) startMoves(d *decision) {
 		r.continueFrom(p.last)
 		r.Left = d.room.members + r.waiting
 		p.continuePlan(d, leadRoom)
+		if p.tracker.separates {
+			r.Left = max(1, r.Left) // only the next plan shows whether the fleet is balanced
+		}
 		return
 	}
 	if old {
@@ -100,7 +103,9 @@ func (p *Planner) startMoves(d *decision) {
 			left += groups
 		}
 	}
-	p.tracker.urgent = p.tracker.urgent || len(plan.Omitted) > 0 && p.tracker.next == len(plan.Targets)
+	p.tracker.separates = r.Queue[placement.Copyset] > 0
+	p.tracker.urgent = p.tracker.urgent || p.tracker.separates ||
+		len(plan.Omitted) > 0 && p.tracker.next == len(plan.Targets)
 	if stalled := len(d.stalled); stalled > 0 {
 		r.Held[HeldNoQuorum] += stalled
 		left += stalled
@@ -151,13 +156,14 @@ func (p *Planner) continuePlan(d *decision, leadRoom int) {
 }
 
 // awaitCooldown removes unbalanced nodes from the problems while a group is in cooldown, because a
-// move of that group may solve them. It asks for another decision when the first cooldown ends.
+// move of that group may solve them. It asks for another decision when the first cooldown ends, also if a node has
+// too many partners.
 func (p *Planner) awaitCooldown(d *decision, plan *placement.Part) {
 	if p.tracker.cooldownUntil == 0 {
 		return
 	}
 	left := slices.DeleteFunc(slices.Clone(plan.Problems), func(p placement.Problem) bool { return p.Kind == placement.NodeUnbalanced })
-	if len(left) < len(plan.Problems) {
+	if len(left) < len(plan.Problems) || plan.AwaitsCooldown {
 		until := time.Unix(0, p.tracker.cooldownUntil)
 		d.report.Problems = left
 		d.report.cooldown(d.local(until))

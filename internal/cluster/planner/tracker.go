@@ -26,6 +26,7 @@ type tracker struct {
 	changed       map[ident.GroupID]bool // groups that have changed since the plan, if it has targets
 	stale         bool                   // groups have changed since the plan, or a cooldown has ended
 	urgent        bool                   // some of them need other members
+	separates     bool                   // the plan ends partnerships, so the next one may end more
 	next          int                    // the first target of the plan that had to wait
 	input         placement.Input        // input of the plan, without the groups
 	departures    departures             // by which the plan is ordered
