@@ -37,6 +37,8 @@ type GroupFilter struct {
 }
 
 // ListGroups returns at most limit groups, sorted by name, whose names come after the given one. [Node.Groups] returns all.
+// The list may lag behind the latest changes. After a restart or a recovery of the catalog, the call fails with a
+// temporary error until the node's copy of the catalog has caught up.
 func (n *Node) ListGroups(ctx context.Context, f GroupFilter, after string, limit int) ([]view.Group, error) {
 	return api.Ask(ctx, n.questions, api.ListGroups, api.About{Prefix: f.Prefix, Type: f.Type, Node: f.Node, Used: f.Used, After: after, Limit: limit})
 }

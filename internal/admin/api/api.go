@@ -64,6 +64,7 @@ type About struct {
 	Effect        string      `msgpack:",omitempty"` // id
 	Used          bool        // leave out groups that nobody has used yet
 	Names         bool        `msgpack:",omitempty"` // list only names, from a catalog that is up to date
+	AsIs          bool        `msgpack:",omitempty"` // list from a copy of the catalog even if it may lack groups
 	Load          bool        `msgpack:",omitempty"` // list groups with their size and load
 	NoShards      bool        `msgpack:",omitempty"` // leave out the shards of global indexes; release 6 ignores it
 	By            string      // what the busiest groups have most of: load (or empty), size, timers

@@ -92,7 +92,8 @@ func fillHostedMembers(ctx context.Context, all api.Answers, d *view.NodeDetail)
 	if d.Members == 0 {
 		return nil
 	}
-	groups, err := api.Ask(ctx, all, api.ListGroups, api.About{Node: d.ID.String(), Limit: maxHostedMembers})
+	about := api.About{Node: d.ID.String(), Limit: maxHostedMembers, AsIs: true} // like the rest of the detail
+	groups, err := api.Ask(ctx, all, api.ListGroups, about)
 	for _, g := range groups {
 		role := "learner"
 		switch {

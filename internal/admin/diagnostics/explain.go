@@ -21,9 +21,13 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 	g, ok := c.Group(name)
 	if !ok {
 		in.Router.CatchUpBriefly(ctx) // the group may be new
-		if g, ok = c.Find(name); !ok {
-			err := cmp.Or(in.Router.CheckComplete(ctx, c), group.ErrNoGroup)
-			return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, err)
+		listable, err := in.Router.ListableCatalog(ctx)
+		if err == nil {
+			c = listable
+			g, ok = c.Find(name)
+		}
+		if !ok {
+			return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, cmp.Or(err, group.ErrNoGroup))
 		}
 		if err := g.CheckUsed(); err != nil {
 			return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, err)

@@ -19,8 +19,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-func (in *Inspector) archives(ctx context.Context, c *catalog.Machine, _ api.About) ([]view.Archive, error) {
-	if err := in.Router.CheckComplete(ctx, c); err != nil {
+func (in *Inspector) archives(ctx context.Context, _ *catalog.Machine, _ api.About) ([]view.Archive, error) {
+	c, err := in.Router.ListableCatalog(ctx)
+	if err != nil {
 		return nil, err
 	}
 	out := []view.Archive{}
@@ -168,11 +169,15 @@ func (in *Inspector) addFailed(ctx context.Context, g ident.GroupID, v *view.Gro
 }
 
 func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about api.About) ([]view.Group, error) {
-	if err := in.Router.CheckComplete(ctx, c); err != nil {
-		return nil, err
-	}
 	if about.Names {
 		return in.groupNames(ctx, about)
+	}
+	if !about.AsIs {
+		listable, err := in.Router.ListableCatalog(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c = listable
 	}
 	var on ident.NodeID
 	if about.Node != "" {
@@ -202,12 +207,9 @@ func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about a
 // groupNames lists groups without asking their members. It knows all that were added before the call.
 func (in *Inspector) groupNames(ctx context.Context, about api.About) (out []view.Group, err error) {
 	_, err = in.Router.Retry(ctx, func(ctx context.Context) ([]byte, error) {
-		if err := in.Router.CatchUp(ctx); err != nil {
+		c, err := in.Router.CompleteCatalog(ctx)
+		if err != nil {
 			return nil, err
-		}
-		c := in.Catalog.Load()
-		if c == nil {
-			return nil, rpc.ErrNobodyToAsk // the copy is being replaced
 		}
 		for _, g := range pageOf(c, about, 0) {
 			out = append(out, view.Group{Name: g.Name})

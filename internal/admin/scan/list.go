@@ -49,10 +49,7 @@ func (s *Scanner) list(ctx context.Context, r listRequest) (listing, error) {
 }
 
 func (s *Scanner) serveList(ctx context.Context, r listRequest) (out listing, err error) {
-	if err := s.Router.Groups.AllTold(ctx); err != nil {
-		return out, err
-	}
-	c, err := s.Router.CurrentCatalog(ctx)
+	c, err := s.Router.CompleteCatalog(ctx)
 	if err != nil {
 		return out, err
 	}

@@ -31,10 +31,10 @@ func (ctl *Backups) tableForBackup(ctx context.Context) (t *backupTable, release
 	return t, func() {}, nil
 }
 
-// complete is like Deps.completeCatalog.
+// complete is like Router.CompleteCatalog.
 func (t *backupTable) complete(ctx context.Context) (*catalog.Machine, error) {
 	if !t.borrows {
-		return t.completeCatalog(ctx)
+		return t.Router.CompleteCatalog(ctx)
 	}
 	c, err := t.Router.BorrowTable(ctx)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -187,6 +188,8 @@ func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.Gro
 			return fmt.Errorf("recover the catalog: %w", cmp.Or(ctx.Err(), engine.ErrStopped))
 		}
 	}
+	rules := ctl.highestRules(ctx) // before the new catalog starts, whose own rules are still the first
+	ctl.Versions.Inherit(rules)
 	err := ctl.Lifecycle.Start(engine.Spec{
 		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: rsm.EncodeConfig(catalog.GroupConfig),
 		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: ctl.ID}}, Created: ctl.Clock.Now().UnixNano(),
@@ -205,6 +208,7 @@ func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.Gro
 	if err != nil {
 		return errors.Join(fmt.Errorf("read this node's copy of the catalog: %w", err), ctl.Lifecycle.Destroy(id))
 	}
+	ctl.Versions.Inherit(max(rules, s.Rules)) // after a restart, the copy may not have applied them again
 	state, err := rsm.MachineState(stream)
 	if err == nil {
 		err = ctl.loadCatalog(ctx, id, catalog.Position{Catalog: of, Index: s.Index}, state)
@@ -222,6 +226,16 @@ func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.Gro
 	}
 	ctl.Events.Add(view.Event{Kind: "catalog_recovered", Node: ctl.Name, Detail: fmt.Sprintf("by an operator through node %s, from the copy on node %s at index %d of term %d", r.Through, ctl.Name, s.Index, s.Term)})
 	return nil
+}
+
+// highestRules returns the highest cluster version that any reachable node has seen. The surviving copy of the catalog
+// may be from before the last upgrade.
+func (ctl *CatalogRecovery) highestRules(ctx context.Context) uint8 {
+	rules, request := ctl.Versions.FleetRules(), rpc.EncodeRequest(rpc.OpFind, []string{})
+	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), request, time.Second, func(_ ident.NodeID, f router.Found, _ error) {
+		rules = max(rules, f.Rules)
+	})
+	return rules
 }
 
 // loadCatalog gives a new catalog on this node the state of the previous one.

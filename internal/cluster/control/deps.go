@@ -49,21 +49,6 @@ type Deps struct {
 	Draw         func() uint64 // a random number, never zero
 }
 
-// completeCatalog is like router.CurrentCatalog, but the copy also has each group that a node hosts which can be reached, see AllTold. Who decides
-// that a group does not exist, or that nobody has used it, needs such a copy. The decision must not reach a later catalog: see
-// router.ProposeTo.
-func (ctl *Deps) completeCatalog(ctx context.Context) (*catalog.Machine, error) {
-	of := ctl.Catalog.Group()
-	if err := ctl.AllTold(ctx); err != nil {
-		return nil, err
-	}
-	c, err := ctl.Router.CurrentCatalog(ctx)
-	if err == nil && c.ID() != of {
-		err = fmt.Errorf("the catalog was recovered since the nodes have told it which groups they host: %w", rpc.ErrNobodyToAsk)
-	}
-	return c, err
-}
-
 // AllTold returns an error until each node that gossip hears has told a recovered catalog which groups it hosts. The copy from which the
 // catalog was recovered may lack that a group has begun. Then that group must come back, and not begin again.
 func (ctl *Deps) AllTold(ctx context.Context) error {

@@ -64,7 +64,7 @@ type AddRequest struct {
 // date. A copy that lacks a node which has just joined would start the group with too few members, and the loss of one node
 // could then be too much for it.
 func (ctl *Groups) placeGroup(ctx context.Context, r *AddRequest) (*placedGroup, error) {
-	look := ctl.completeCatalog
+	look := ctl.Router.CompleteCatalog
 	if r.Replaces != 0 {
 		look = ctl.Router.CurrentCatalog // it has the group, and other nodes need not say what they host
 	}

@@ -185,7 +185,7 @@ func (ctl *Groups) beginNow(ctx context.Context, r BeginRequest) (created []stri
 // gives them to the groups. It skips groups that have members by then, so they never get others.
 func (ctl *Groups) beginGroups(ctx context.Context, r *BeginRequest) (reply BeginReply, err error) {
 	for tries := 1; ; tries++ {
-		c, err := ctl.completeCatalog(ctx)
+		c, err := ctl.Router.CompleteCatalog(ctx)
 		if err != nil {
 			return reply, err
 		}

@@ -117,7 +117,7 @@ func (ctl *Removals) removeGroup(ctx context.Context, r *RemoveRequest) error {
 
 // removeUnused removes a group that nobody has used yet. The error is ErrPhaseMoved if there is none of the name.
 func (ctl *Removals) removeUnused(ctx context.Context, name string) error {
-	c, err := ctl.completeCatalog(ctx) // if the group has begun, it would come back
+	c, err := ctl.Router.CompleteCatalog(ctx) // if the group has begun, it would come back
 	if err != nil {
 		return err
 	}

@@ -229,7 +229,7 @@ func (s *Service) objectsOf(ctx context.Context, r ObjectsRequest) ([]string, er
 
 // ServeObjects answers rpc.OpObjects.
 func (s *Service) ServeObjects(ctx context.Context, r ObjectsRequest) ([]string, error) {
-	c, err := s.Router.CurrentCatalog(ctx)
+	c, err := s.Router.CompleteCatalog(ctx)
 	if err != nil {
 		return nil, err
 	}

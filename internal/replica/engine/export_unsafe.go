@@ -16,6 +16,7 @@ import (
 // UnsafeExport describes the state of one member of a group without a quorum.
 type UnsafeExport struct {
 	Index, Term uint64 // of the last entry in it
+	Rules       uint8  // see package feature
 	// Leader is the leader that the member followed until then, 0 if none. If its node is alive, the group may not need a
 	// recovery.
 	Leader ident.NodeID
@@ -154,6 +155,6 @@ func (m *member) fence() uint64 { return m.published().Fenced }
 // export is Applier.ReplayLog up to s.Index.
 func (m *member) export(s UnsafeExport, skip []watchdog.Position, stuck applier.OnStuck) (UnsafeExport, io.ReadCloser, error) {
 	info, state, err := m.applier.Snapshots.ReplayLog(s.Index, skip, stuck)
-	s.Index, s.Term = info.Index, info.Term
+	s.Index, s.Term, s.Rules = info.Index, info.Term, info.Rules
 	return s, state, err
 }

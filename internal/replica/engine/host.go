@@ -183,6 +183,7 @@ type shared struct {
 	memory        residency.Memory
 	troubles      trouble.Table
 	mu            sync.RWMutex  // taken before the lock of members
+	formerRules   atomic.Uint32 // see Versions.Inherit
 	newestCatalog atomic.Uint64 // the highest GroupID of a catalog that has a member here; guarded by mu for writing
 	closed        atomic.Bool   // guarded by mu for writing
 }

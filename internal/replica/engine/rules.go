@@ -28,6 +28,7 @@ func (m *member) nextRules() uint8 {
 	if m.spec.Group.IsCatalog() { // all nodes will follow it, and a catalog that was recovered has only one member at first
 		m.host.Health.peers.Each(func(_ ident.NodeID, p liveness.Peer) { known = min(known, p.Rules) })
 		known = h.Health.peers.KnownToAll(known, h.config.Fleet, h.node)
+		known = max(known, min(uint8(h.formerRules.Load()), h.config.Rules))
 	}
 	if known <= now {
 		return 0
@@ -71,6 +72,13 @@ func (h *Versions) KnowsImplicitSessions() bool {
 	alone := catalog != nil && atomics.Load(&catalog.info).OnlyVoter
 	return h.FleetHas(feature.ImplicitSessions) && (h.clock.agreed.Certain() || alone)
 }
+
+// Inherit lets a recovered catalog begin with the rules that the fleet had before. All nodes have said that they know
+// those, so the catalog need not hear that again from nodes that may be lost.
+func (h *Versions) Inherit(rules uint8) { h.formerRules.Store(uint32(rules)) }
+
+// FleetRules returns the cluster version as far as this node knows it, or 0.
+func (h *Versions) FleetRules() uint8 { return h.fleetRules() }
 
 // FleetHas reports whether the catalog's rules have a feature, which means that all nodes know it.
 func (h *Versions) FleetHas(f feature.Feature) bool { return f.In(h.fleetRules()) }

@@ -140,6 +140,9 @@ func (r *Router) catchUp(ctx context.Context) error {
 		if r.Catalog.Subscribes() { // the view that has just replaced the copy may be older
 			return ErrNoTable
 		}
+		if err == nil {
+			r.noteCurrent(route.Group)
+		}
 		return err
 	})
 }
@@ -172,6 +175,7 @@ func (r *Router) AwaitCopy(ctx context.Context) error {
 		}
 		return fmt.Errorf("wait for this node's copy of the catalog, which is at %d, to reach %d: %w", at, index, err)
 	}
+	r.noteCurrent(of)
 	return nil
 }
 

@@ -44,6 +44,7 @@ type Found struct {
 	Seen   catalog.Position // of the node's view
 	Groups []FoundGroup
 	Newest ident.GroupID `msgpack:",omitempty"` // the highest that the node knows of, if no names were asked for
+	Rules  uint8         `msgpack:",omitempty"` // the cluster version that it knows of, likewise
 }
 
 // A FoundGroup serves, as far as one of its replicas knows.
@@ -75,11 +76,11 @@ func (r *Router) findAmongAll(ctx context.Context, name string, unavailable erro
 	return *reply, nil
 }
 
-// findNewer asks all nodes while this holder cannot catch up, since its copy may lack a group or its latest move. It
-// never accepts a group that the copy knows to be gone.
+// findNewer asks all nodes while this node's view cannot catch up, since it may lack a group or its latest move. It
+// never accepts a group that the view knows to be gone.
 func (r *Router) findNewer(ctx context.Context, name string) (LocateReply, bool) {
-	c := r.Catalog.Current()
-	if c == nil || !c.HasSubscribers() || !r.lacksCatalogLeader() {
+	c, whole := r.Catalog.CurrentView(), r.Catalog.Current()
+	if c == nil || whole != nil && !whole.HasSubscribers() || !r.lacksCatalogLeader() {
 		return LocateReply{}, false
 	}
 	stalled := r.searches.stalledFor(c.Index(), r.Exec.Monotonic())
@@ -87,7 +88,7 @@ func (r *Router) findNewer(ctx context.Context, name string) (LocateReply, bool)
 		return LocateReply{}, false
 	}
 	reply, err := r.findAmongAll(ctx, name, errNoHolder)
-	reply.Archived = hasArchive(c, name)
+	reply.Archived = hasArchive(whole, name)
 	if g, known := c.Group(name); known && g.ID == reply.Group {
 		reply.Recovered, reply.Lingers = g.Recovered != "", g.Lingers()
 		return reply, true
@@ -118,12 +119,12 @@ func (r *Router) askAllNodes(ctx context.Context) error {
 	if len(replies) == 0 {
 		return nil
 	}
-	nodes := slices.DeleteFunc(append(r.Peers.Active(), r.ID), r.wasAway)
-	nodes = slices.DeleteFunc(nodes, r.isSilent) // each round would wait for them
+	nodes := slices.DeleteFunc(append(r.Peers.Active(), r.ID), r.isSilent) // each round would wait for them
 	request := rpc.EncodeRequest(rpc.OpFind, slices.Sorted(maps.Keys(replies)))
 	rpc.AskAll(ctx, r.Client, nodes, request, searchTimeout, func(from ident.NodeID, found Found, _ error) {
 		for _, g := range found.Groups {
-			if reply := replies[g.Name]; reply != nil {
+			reply := replies[g.Name]
+			if reply != nil && r.believes(from, g) {
 				reply.add(from, g.Route)
 			}
 		}
@@ -131,14 +132,20 @@ func (r *Router) askAllNodes(ctx context.Context) error {
 	return nil
 }
 
-// wasAway reports whether the catalog had lost a node. Its groups may have been removed or recovered without it.
-func (r *Router) wasAway(id ident.NodeID) bool {
+// believes reports whether a node's replica counts. If the view says that the node is missing, the group may have been
+// removed or recovered without it. But the node may also have joined or returned after the view's last change. So its
+// replica still counts if the view has that very group, or if the group is newer than the view.
+func (r *Router) believes(from ident.NodeID, g FoundGroup) bool {
 	v := r.Catalog.View()
-	if v == nil {
-		return false
+	if v == nil || g.Group >= v.NextGroup() {
+		return true
 	}
-	node, listed := v.Node(id)
-	return !listed || node.State == placement.Dead || node.State == placement.Suspect
+	record, recorded := v.Group(g.Name)
+	if recorded && record.ID == g.Group {
+		return true
+	}
+	node, listed := v.Node(from)
+	return listed && node.State != placement.Dead && node.State != placement.Suspect
 }
 
 // add takes the answer of one replica. The newest group of a name wins.
@@ -164,7 +171,7 @@ func (r *Router) ServeFind(names []string) (found Found) {
 	found.Seen = v.Seen()
 	unrecorded := r.unrecordedReplicas(v)
 	if len(names) == 0 {
-		found.Newest = v.NextGroup() - 1
+		found.Newest, found.Rules = v.NextGroup()-1, r.Versions.FleetRules()
 		for _, ids := range unrecorded {
 			found.Newest = max(found.Newest, slices.Max(ids))
 		}

@@ -163,18 +163,3 @@ func (r *Router) newestGroupAt(ctx context.Context, nodes []ident.NodeID) (newes
 func (r *Router) ReachesHolder(ctx context.Context) bool {
 	return !r.lacksCatalogLeader() || r.newestGroupAt(ctx, r.Holders()) != 0
 }
-
-// CheckComplete returns a retryable error if a copy is being rebuilt from the replicas, or if it has no leader and
-// other nodes know of groups that it lacks.
-func (r *Router) CheckComplete(ctx context.Context, c *catalog.Machine) error {
-	if c.LostTable() {
-		if err := r.Groups.AllTold(ctx); err != nil {
-			return err
-		}
-	}
-	if !r.lacksCatalogLeader() || !c.HasSubscribers() || r.newestGroupAt(ctx, r.Peers.Active()) < c.NextGroup() {
-		return nil
-	}
-	return fmt.Errorf("the catalog has no leader, and the copy on node %s lacks some groups: %w", r.Name,
-		rpc.ErrNobodyToAsk)
-}

@@ -26,6 +26,10 @@ func (r *Router) Locate(ctx context.Context, name string) (LocateReply, error) {
 	}
 	if v := r.Catalog.View(); v != nil {
 		if g, own := v.Group(name); own {
+			reply, found := r.findNewer(ctx, name)
+			if found {
+				return reply, nil
+			}
 			return r.replyFor(g)
 		}
 	}
@@ -91,10 +95,13 @@ func (r *Router) locateAway(ctx context.Context, request LocateRequest) (LocateR
 		if err == nil {
 			return reply, nil
 		}
-		if errors.Is(err, group.ErrNoGroup) || ctx.Err() != nil {
+		if errors.Is(err, group.ErrNoGroup) {
 			return LocateReply{}, err
 		}
 		last = fmt.Errorf("%w: %w", rpc.ErrNobodyToAsk, err)
+		if ctx.Err() != nil { // one node's refusal must not look final just because it came last
+			return LocateReply{}, last
+		}
 		_, remote := errors.AsType[*rpc.RemoteError](err)
 		if errors.Is(err, rpc.ErrNotActive) {
 			subscribers = true
@@ -197,7 +204,7 @@ func (r *Router) groupNamed(ctx context.Context, name string) (*catalog.Group, e
 	}
 	g, err := r.GroupNow(ctx, name)
 	if r.Catalog.Group() != of { // the nodes have told the former catalog
-		return nil, fmt.Errorf("group %q: the catalog was recovered meanwhile: %w", name, rpc.ErrNobodyToAsk)
+		return nil, fmt.Errorf("group %q: %w", name, errRecoveredMeanwhile)
 	}
 	if errors.Is(err, group.ErrNoGroup) || err == nil && g.Unused() {
 		c := r.Catalog.Load()

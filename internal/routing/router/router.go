@@ -92,6 +92,7 @@ type Router struct {
 	searches      searches
 	misses        misses
 	loans         loans
+	lastCurrent   atomics.Pointer[catalog.Position]
 	lastHolder    atomic.Uint64 // the node that has last answered for the catalog
 	tickets       atomic.Uint64 // the last number of a forwarded query
 

@@ -66,8 +66,8 @@ func (l *Local) Standing() Standing {
 	return Standing{}
 }
 
-// SetStanding records what a holder has said. The cluster version never falls, although that of a recovered catalog
-// begins again.
+// SetStanding records what a holder has said. The cluster version never falls, although a catalog that release 7
+// has recovered begins again with the first.
 func (l *Local) SetStanding(s Standing) {
 	l.switching.Lock()
 	defer l.switching.Unlock()

@@ -54,7 +54,7 @@ var simulatedSubscriberMutants = slices.Concat(
 		inRole("finds-the-oldest-group", "routing/router/find_among_all.go",
 			"if g.Group > reply.Group {", "if reply.Group == 0 || g.Group < reply.Group {"),
 		inRole("asks-a-node-that-was-away", "routing/router/find_among_all.go",
-			" || node.State == placement.Suspect", ""),
+			" && node.State != placement.Suspect", ""),
 	),
 	inScript("GroupsChangeBehindASubscriber",
 		inRole("keeps-released-records", "state/catalog/view.go",

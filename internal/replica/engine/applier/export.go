@@ -26,6 +26,7 @@ type StateInfo struct {
 	Time        int64  // of the group then, in ns since 1970
 	Sealed      uint64 // as rsm.State.Sealed
 	Size        int64  // of the stream, in bytes; 0 if it is not known
+	Rules       uint8  `msgpack:"-"` // of the group then; only ReplayLog sets it
 }
 
 // Describe reads what the head of a stream says, without consuming it.
@@ -139,7 +140,7 @@ func (sn *Snapshots) ReplayLog(last uint64, skip []watchdog.Position, stuck OnSt
 			return s, nil, &HaltedError{Err: fmt.Errorf("the log has no command at %s", g.skip[0])}
 		}
 		if err == nil {
-			s.Index = state.Index
+			s.Index, s.Rules = state.Index, state.Rules
 			stream, err := sn.stream(state)
 			return s, stream, err
 		}
