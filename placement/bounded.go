@@ -12,8 +12,8 @@ type Part struct {
 	Result
 	// Omitted counts, by cause, the groups that should change too and are not among the targets. For Balance and Lead it is an estimate.
 	Omitted map[Kind]int
-	// AwaitsCooldown reports that a node has too many partners (see [Policy.Partners]), and that some of its groups are
-	// in cooldown. A plan after that cooldown may move them.
+	// AwaitsCooldown reports that a node has too many partners (see [Policy.Partners]), and that a partnership could
+	// not end because one of its groups is in cooldown.
 	AwaitsCooldown bool
 }
 
@@ -46,7 +46,7 @@ func PlanSubset(
 		m := newModel(in)
 		m.enterSharing(all)
 		m.plan()
-		return Part{Result: Result{Targets: m.targets(), Problems: m.problems()}, AwaitsCooldown: m.awaitsCooldown()}
+		return Part{Result: Result{Targets: m.targets(), Problems: m.problems()}, AwaitsCooldown: m.awaitsCooldown}
 	}
 	in.Groups = nil
 	tried := make(map[[2]ident.NodeID]bool)
@@ -275,7 +275,7 @@ func (s *selection) finish() Part {
 		s.spreadAndBalance()
 	}
 	s.assignLeaders()
-	p := Part{Result{Targets: s.targets(), Problems: s.problems()}, s.omitted, s.awaitsCooldown()}
+	p := Part{Result{Targets: s.targets(), Problems: s.problems()}, s.omitted, s.awaitsCooldown}
 	if len(p.Targets) == 0 {
 		return p
 	}

@@ -31,6 +31,8 @@ type model struct {
 	leftOut   leadership // of the groups that are not in groups, see PlanPart
 	lost      []Problem  // groups without a quorum, see noteProblems
 	overLimit int        // groups with too many members in a zone, likewise
+
+	awaitsCooldown bool // see Part.AwaitsCooldown
 }
 
 // class is what groups have in common that need the same labels and type.

@@ -34,20 +34,17 @@ func (m *model) reducePartners() (changed bool) {
 		if worst == nil {
 			break
 		}
-		ended := slices.ContainsFunc(worst.weakest(separationTries), func(p partner) bool {
-			return m.separate(worst, p.node, restarting)
-		})
+		ended := false
+		for _, p := range worst.weakest(separationTries) {
+			var possible bool
+			possible, ended = m.separate(worst, p.node, restarting)
+			if possible {
+				break
+			}
+		}
 		changed, hopeless[worst.index] = changed || ended, !ended
 	}
 	return changed
-}
-
-// awaitsCooldown implements Part.AwaitsCooldown.
-func (m *model) awaitsCooldown() bool {
-	inCooldown := func(g *group) bool { return g.InCooldown }
-	return m.copysets && !m.partial && slices.ContainsFunc(m.nodes, func(n *node) bool {
-		return n.partners.excess() > 0 && slices.ContainsFunc(n.hosted, inCooldown)
-	})
 }
 
 // overlookRestarts makes the nodes that are suspect or have just returned look active until restore is called, and
@@ -83,22 +80,27 @@ type separation struct {
 	pair    [2]*node
 	options [2][]*node // the closest partners of each, which may replace other members
 	undo    []func()
-	touched []*node // that give or get a member
+	touched []*node // the pair, and those that give or get a member
 }
 
-// separate ends the partnership of two nodes and reports true, or changes nothing. It moves no member to or from a
-// node that is restarting.
-func (m *model) separate(a, b *node, restarting []bool) bool {
+// separate ends the partnership of two nodes, or changes nothing. A separation that is possible has to wait if it
+// involves a node that is restarting.
+func (m *model) separate(a, b *node, restarting []bool) (possible, ended bool) {
 	var groups []*group
 	for _, g := range a.hosted {
-		if g.has(b) && !g.InCooldown {
-			groups = append(groups, g)
+		if !g.has(b) {
+			continue
 		}
+		if g.InCooldown {
+			m.awaitsCooldown = true
+			return false, false
+		}
+		groups = append(groups, g)
 	}
 	if len(groups) < a.partners.shared(b) {
-		return false
+		return false, false
 	}
-	s := separation{model: m, pair: [2]*node{a, b}}
+	s := separation{model: m, pair: [2]*node{a, b}, touched: []*node{a, b}}
 	for i, n := range s.pair {
 		for _, p := range slices.Backward(n.partners.byGroups()) {
 			if p.node != s.pair[1-i] && len(s.options[i]) < 2*n.partners.limit {
@@ -114,15 +116,15 @@ func (m *model) separate(a, b *node, restarting []bool) bool {
 				break
 			}
 		}
-		mustWait := slices.ContainsFunc(s.touched, func(n *node) bool { return restarting[n.index] })
-		if m.membersOutside() <= before && !mustWait {
-			return true
+		possible = m.membersOutside() <= before
+		if possible && !slices.ContainsFunc(s.touched, func(n *node) bool { return restarting[n.index] }) {
+			return true, true
 		}
 	}
 	for _, undo := range slices.Backward(s.undo) {
 		undo()
 	}
-	return false
+	return possible, false
 }
 
 func (m *model) membersOutside() (sum int) {

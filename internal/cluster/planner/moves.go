@@ -104,7 +104,7 @@ func (p *Planner) startMoves(d *decision) {
 		}
 	}
 	p.tracker.separates = r.Queue[placement.Copyset] > 0
-	p.tracker.urgent = p.tracker.urgent || p.tracker.separates ||
+	p.tracker.urgent = p.tracker.urgent || r.begun[placement.Copyset] > 0 ||
 		len(plan.Omitted) > 0 && p.tracker.next == len(plan.Targets)
 	if stalled := len(d.stalled); stalled > 0 {
 		r.Held[HeldNoQuorum] += stalled
@@ -156,15 +156,17 @@ func (p *Planner) continuePlan(d *decision, leadRoom int) {
 }
 
 // awaitCooldown removes unbalanced nodes from the problems while a group is in cooldown, because a
-// move of that group may solve them. It asks for another decision when the first cooldown ends, also if a node has
-// too many partners.
+// move of that group may solve them. It asks for another decision when the first cooldown ends.
 func (p *Planner) awaitCooldown(d *decision, plan *placement.Part) {
 	if p.tracker.cooldownUntil == 0 {
 		return
 	}
+	until := time.Unix(0, p.tracker.cooldownUntil)
+	if d.limits.Partners > 0 { // any group that may move again can help to end a partnership
+		d.wakeAtLog(until)
+	}
 	left := slices.DeleteFunc(slices.Clone(plan.Problems), func(p placement.Problem) bool { return p.Kind == placement.NodeUnbalanced })
 	if len(left) < len(plan.Problems) || plan.AwaitsCooldown {
-		until := time.Unix(0, p.tracker.cooldownUntil)
 		d.report.Problems = left
 		d.report.cooldown(d.local(until))
 		d.wakeAtLog(until)
