@@ -37,8 +37,8 @@ type GroupFilter struct {
 }
 
 // ListGroups returns at most limit groups, sorted by name, whose names come after the given one. [Node.Groups] returns all.
-// The list may lag behind the latest changes. After a restart or a recovery of the catalog, the call fails with a
-// temporary error until the node's copy of the catalog has caught up.
+// The list may lag behind the latest changes. After a restart or a recovery of the catalog, the call waits until
+// the node's copy of the catalog has caught up. If the catalog has no leader then, the error is temporary.
 func (n *Node) ListGroups(ctx context.Context, f GroupFilter, after string, limit int) ([]view.Group, error) {
 	return api.Ask(ctx, n.questions, api.ListGroups, api.About{Prefix: f.Prefix, Type: f.Type, Node: f.Node, Used: f.Used, After: after, Limit: limit})
 }
@@ -48,7 +48,7 @@ func (n *Node) GroupStatus(ctx context.Context, name string) (view.GroupStatus, 
 	return api.Ask(ctx, n.questions, api.GroupStatus, api.About{Group: name})
 }
 
-// Archives returns the kept states of removed groups, sorted by name.
+// Archives returns the kept states of removed groups, sorted by name. It waits and fails like [Node.ListGroups].
 func (n *Node) Archives(ctx context.Context) ([]view.Archive, error) {
 	return api.Ask(ctx, n.questions, api.Archives, api.About{})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -21,7 +22,9 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 	g, ok := c.Group(name)
 	if !ok {
 		in.Router.CatchUpBriefly(ctx) // the group may be new
-		listable, err := in.Router.ListableCatalog(ctx)
+		brief, cancel := in.Exec.WithTimeout(ctx, rpc.AskTimeout) // other questions wait for this one
+		defer cancel()
+		listable, err := in.Router.ListableCatalog(brief)
 		if err == nil {
 			c = listable
 			g, ok = c.Find(name)

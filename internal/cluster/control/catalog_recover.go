@@ -189,7 +189,7 @@ func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.Gro
 		}
 	}
 	rules := ctl.highestRules(ctx) // before the new catalog starts, whose own rules are still the first
-	ctl.Versions.Inherit(rules)
+	ctl.Versions.Inherit(id, rules)
 	err := ctl.Lifecycle.Start(engine.Spec{
 		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: rsm.EncodeConfig(catalog.GroupConfig),
 		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: ctl.ID}}, Created: ctl.Clock.Now().UnixNano(),
@@ -208,7 +208,7 @@ func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.Gro
 	if err != nil {
 		return errors.Join(fmt.Errorf("read this node's copy of the catalog: %w", err), ctl.Lifecycle.Destroy(id))
 	}
-	ctl.Versions.Inherit(max(rules, s.Rules)) // after a restart, the copy may not have applied them again
+	ctl.Versions.Inherit(id, max(rules, s.Rules)) // after a restart, the copy may not have applied them again
 	state, err := rsm.MachineState(stream)
 	if err == nil {
 		err = ctl.loadCatalog(ctx, id, catalog.Position{Catalog: of, Index: s.Index}, state)

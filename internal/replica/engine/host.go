@@ -183,7 +183,8 @@ type shared struct {
 	memory        residency.Memory
 	troubles      trouble.Table
 	mu            sync.RWMutex  // taken before the lock of members
-	formerRules   atomic.Uint32 // see Versions.Inherit
+	heir          atomic.Uint64 // the recovered catalog that inherits formerRules, see Versions.Inherit
+	formerRules   atomic.Uint32
 	newestCatalog atomic.Uint64 // the highest GroupID of a catalog that has a member here; guarded by mu for writing
 	closed        atomic.Bool   // guarded by mu for writing
 }

@@ -28,7 +28,7 @@ func (m *member) nextRules() uint8 {
 	if m.spec.Group.IsCatalog() { // all nodes will follow it, and a catalog that was recovered has only one member at first
 		m.host.Health.peers.Each(func(_ ident.NodeID, p liveness.Peer) { known = min(known, p.Rules) })
 		known = h.Health.peers.KnownToAll(known, h.config.Fleet, h.node)
-		known = max(known, min(uint8(h.formerRules.Load()), h.config.Rules))
+		known = max(known, m.inheritedRules())
 	}
 	if known <= now {
 		return 0
@@ -75,7 +75,26 @@ func (h *Versions) KnowsImplicitSessions() bool {
 
 // Inherit lets a recovered catalog begin with the rules that the fleet had before. All nodes have said that they know
 // those, so the catalog need not hear that again from nodes that may be lost.
-func (h *Versions) Inherit(rules uint8) { h.formerRules.Store(uint32(rules)) }
+func (h *Versions) Inherit(catalog ident.GroupID, rules uint8) {
+	h.formerRules.Store(uint32(rules))
+	h.heir.Store(uint64(catalog))
+}
+
+// inheritedRules returns what Inherit has given this catalog, or 0. The former catalog may never have committed those
+// rules, so a node that has gone back to an older program since then still counts.
+func (m *member) inheritedRules() uint8 {
+	h := m.host
+	if ident.GroupID(h.heir.Load()) != m.spec.Group {
+		return 0
+	}
+	rules := min(uint8(h.formerRules.Load()), h.config.Rules)
+	h.Health.peers.Each(func(_ ident.NodeID, p liveness.Peer) {
+		if p.Rules != 0 {
+			rules = min(rules, p.Rules)
+		}
+	})
+	return rules
+}
 
 // FleetRules returns the cluster version as far as this node knows it, or 0.
 func (h *Versions) FleetRules() uint8 { return h.fleetRules() }

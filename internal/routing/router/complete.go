@@ -34,7 +34,20 @@ func (r *Router) CompleteCatalog(ctx context.Context) (*catalog.Machine, error) 
 
 // ListableCatalog is like CompleteCatalog, but the copy may lag behind the latest changes. In return, it usually asks
 // no other node, and a copy that has once caught up can still be listed when the catalog has lost its leader.
+// While there is a leader, it waits until ctx ends for the copy to become complete.
 func (r *Router) ListableCatalog(ctx context.Context) (*catalog.Machine, error) {
+	for tries := 0; ; tries++ {
+		c, err := r.listableNow(ctx)
+		if err == nil || !Retriable(err) || r.lacksCatalogLeader() || r.Catalog.Subscribes() {
+			return c, err
+		}
+		if r.Backoff(ctx, tries, err) != nil {
+			return nil, err
+		}
+	}
+}
+
+func (r *Router) listableNow(ctx context.Context) (*catalog.Machine, error) {
 	c := r.Catalog.Current()
 	if c == nil || !r.wasCurrent(c) {
 		caughtUp, err := r.CompleteCatalog(ctx)
