@@ -107,7 +107,7 @@ func TestExportUnsafeHasWhatIsDurable(t *testing.T) {
 	})
 	f.send(3)
 	f.eventually("the second entry is on its way", func() bool { return f.status().Last == 3 })
-	if s, n := f.export(1); s != (UnsafeExport{Index: 2, Term: 50, Leader: 8}) || n != 7 {
+	if s, n := f.export(1); s != (UnsafeExport{Index: 2, Term: 50, Rules: 1, Leader: 8}) || n != 7 {
 		t.Errorf("exported %+v with %d, entry 2 is durable", s, n)
 	}
 	close(open)
