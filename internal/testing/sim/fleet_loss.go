@@ -62,8 +62,18 @@ func (f *fleetRun) canSpare(n *node) bool {
 		if !f.settled(g) && f.lost != 0 && f.now-f.lost < int64(lossPauseMove) || !g.canLose(n) {
 			return false
 		}
+		if f.shrinksBelowThree(g) {
+			return false
+		}
 	}
 	return true
+}
+
+// shrinksBelowThree reports whether a group is on its way to a configuration that can spare no member. Its leader may
+// propose that one before it can notice a loss.
+func (f *fleetRun) shrinksBelowThree(g *groupModel) bool {
+	known, ok := f.catalog.machine.GroupByID(g.id)
+	return ok && known.Settled != known.Epoch && len(known.Target) < 3
 }
 
 // settled reports whether a group has the members that the catalog wants.
