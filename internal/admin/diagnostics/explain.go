@@ -21,7 +21,7 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 	name := about.Group
 	g, ok := c.Group(name)
 	if !ok {
-		in.Router.CatchUpBriefly(ctx) // the group may be new
+		in.Router.CatchUpBriefly(ctx)                             // the group may be new
 		brief, cancel := in.Exec.WithTimeout(ctx, rpc.AskTimeout) // other questions wait for this one
 		defer cancel()
 		listable, err := in.Router.ListableCatalog(brief)
