@@ -206,6 +206,7 @@ func (s scanning) decodeTable(name string) (all []byte) {
 func expectRebuilt(t *testing.T, harm func(scanning)) {
 	s := startScanning(t, threeFolders(t), "g", "other")
 	s.Must(s.write("g", 0, 100, "g"))
+	s.flushRows() // otherwise the member may lose nothing with its store
 	s.AwaitUnloaded("g")
 	before := s.memberOn(1, "g")
 	harm(s)
