@@ -11,7 +11,7 @@ import (
 )
 
 // A holder's copy of the catalog can lack groups. After a restart it first has to replay its log, and after a recovery
-// it has to wait for the nodes to report their groups. Code that lists all groups gets its copy here.
+// it has to wait for the nodes to report their groups. Listings for callers get their copy here.
 
 var errRecoveredMeanwhile = fmt.Errorf("the catalog was recovered meanwhile: %w", rpc.ErrNobodyToAsk)
 

@@ -188,7 +188,7 @@ func TestANewNodeKeepsWaitingIfOnlySubscribersAnswer(t *testing.T) {
 	withSubscribers(t, func(f *subscribingFleet) {
 		f.stop(0, 1, 2)
 		f.dirs[1] = f.TempDir()
-		f.nodes[0] = f.nodes[3] // whom it joins
+		f.nodes[0] = f.nodes[3] // open joins nodes[0], so that must be a running node
 		f.open(1)
 		time.Sleep(10 * time.Second)
 		_, err := testbed.Undoer(f.nodes[1]).Router.Locate(justEnded{context.Background()}, catalog.GroupName)
