@@ -17,8 +17,8 @@ func TestAnEraseWaitsForAShardThatNoIndexHas(t *testing.T) {
 	if _, err := n.control.Groups.Create(ctx, name, globalindex.ShardType, &calloption.OnDemand{Replicas: 1, MaxGroups: catalog.MaxGroups}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.indexes.Forget(ctx); err != nil || !n.indexes.Any() {
-		t.Fatalf("with an empty shard: %v; an erase asks the indexes: %v", err, n.indexes.Any())
+	if err := n.indexes.Forget(ctx); err != nil || !n.indexes.Any(ctx) {
+		t.Fatalf("with an empty shard: %v; an erase asks the indexes: %v", err, n.indexes.Any(ctx))
 	}
 	if _, err := shard.Write.Call(ctx, n, name, shard.Changes{Below: n.catalog.Load().NextGroup(), Twice: [][]byte{[]byte("ann")}}); err != nil {
 		t.Fatal(err)

@@ -71,7 +71,7 @@ func TestHazard111_AHungNodeKeepsGroupsFromBeginningOnlyIfItMayHaveThem(t *testi
 
 	recoverOn(ctx, t, a)
 	awaitTold(a.id)
-	if err := a.control.AllTold(ctx); err == nil || !strings.Contains(err.Error(), b.cfg.Name) {
+	if _, err := a.router.CompleteCatalog(ctx); err == nil || !strings.Contains(err.Error(), b.cfg.Name) {
 		t.Errorf("the catalog may not know a group on node %s: %v", b.cfg.Name, err)
 	}
 	s, err := a.Status(ctx)
@@ -95,13 +95,13 @@ func TestHazard111_AHungNodeKeepsGroupsFromBeginningOnlyIfItMayHaveThem(t *testi
 	for _, name := range []string{b.id.String(), b.cfg.Name} {
 		recoverOn(ctx, t, a)
 		awaitTold(a.id)
-		if err := a.control.AllTold(ctx); err == nil || !strings.Contains(err.Error(), b.id.String()) {
+		if _, err := a.router.CompleteCatalog(ctx); err == nil || !strings.Contains(err.Error(), b.id.String()) {
 			t.Errorf("the catalog may not know a group on node %s: %v", b.id, err)
 		}
 		if err := a.Forget(ctx, name, true); err != nil {
 			t.Fatalf("a node that the catalog waits for cannot be forgotten: %v", err)
 		}
-		if err := a.control.AllTold(ctx); err != nil {
+		if _, err := a.router.CompleteCatalog(ctx); err != nil {
 			t.Errorf("after the node was forgotten: %v", err)
 		}
 	}

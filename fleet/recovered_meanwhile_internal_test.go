@@ -60,9 +60,9 @@ func TestHazard69_NobodyTrustsACatalogThatWasRecoveredMeanwhile(t *testing.T) {
 	if err := n.catalog.Load().Snapshot()(&old); err != nil {
 		t.Fatal(err)
 	}
-	at, allTold, first := n.catalog.Load().Seen(), n.router.Groups.AllTold, true
-	n.router.Groups = told{n.router.Groups, func(ctx context.Context) error {
-		err := allTold(ctx)
+	at, awaited, first := n.catalog.Load().Seen(), n.router.Groups.Awaited, true
+	n.router.Groups = told{n.router.Groups, func(c catalog.View) []ident.NodeID {
+		missing := awaited(c)
 		if first {
 			first = false
 			if _, err := addSum.Call(ctx, n, "a", 5); err != nil {
@@ -70,7 +70,7 @@ func TestHazard69_NobodyTrustsACatalogThatWasRecoveredMeanwhile(t *testing.T) {
 			}
 			recoverFrom(ctx, t, n, old.Bytes(), at)
 		}
-		return err
+		return missing
 	}}
 	// The new catalog may have adopted the group by now, so a right answer would be luck.
 	if reply, err := n.router.LocateHere(ctx, "a"); err == nil || !strings.Contains(err.Error(), "recovered meanwhile") {
@@ -137,10 +137,10 @@ func TestHazard73_ACommandDoesNotReachALaterCatalog(t *testing.T) {
 	}
 }
 
-// told replaces AllTold.
+// told replaces Awaited.
 type told struct {
 	router.Groups
-	all func(context.Context) error
+	awaited func(catalog.View) []ident.NodeID
 }
 
-func (t told) AllTold(ctx context.Context) error { return t.all(ctx) }
+func (t told) Awaited(c catalog.View) []ident.NodeID { return t.awaited(c) }

@@ -72,9 +72,14 @@ func (n *Node) archivedType(ctx context.Context, name string) (string, error) {
 func (n *Node) DropArchive(ctx context.Context, name string) error {
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()
-	if _, err := n.router.Propose(ctx, &catalog.DropArchive{Name: name}); errors.Is(err, ErrNoArchive) {
-		return fmt.Errorf("fleet: drop archive %q: %w", name, ErrNoArchive)
-	} else if err != nil {
+	_, err := n.router.Propose(ctx, &catalog.DropArchive{Name: name})
+	if errors.Is(err, ErrNoArchive) { // a recovered catalog may have yet to adopt it
+		_, err = n.archivedType(ctx, name)
+		if err == nil {
+			_, err = n.router.Propose(ctx, &catalog.DropArchive{Name: name})
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("fleet: drop archive %q: %w", name, err)
 	}
 	n.events.Add(view.Event{Kind: "archive_dropped", Group: name, Detail: "the state that was kept of the removed group is deleted"})

@@ -26,8 +26,8 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about api.
 		defer cancel()
 		listable, err := in.Router.ListableCatalog(brief)
 		if err == nil {
-			c = listable
-			g, ok = c.Find(name)
+			c = listable.Machine()
+			g, ok = listable.Find(name)
 		}
 		if !ok {
 			return view.Explanation{}, fmt.Errorf("fleet: explain group %q: %w", name, cmp.Or(err, group.ErrNoGroup))

@@ -177,7 +177,7 @@ func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about a
 		if err != nil {
 			return nil, err
 		}
-		c = listable
+		c = listable.Machine()
 	}
 	var on ident.NodeID
 	if about.Node != "" {
@@ -211,7 +211,7 @@ func (in *Inspector) groupNames(ctx context.Context, about api.About) (out []vie
 		if err != nil {
 			return nil, err
 		}
-		for _, g := range pageOf(c, about, 0) {
+		for _, g := range pageOf(c.Machine(), about, 0) {
 			out = append(out, view.Group{Name: g.Name})
 		}
 		return nil, nil

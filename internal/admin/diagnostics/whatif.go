@@ -39,7 +39,7 @@ func (in *Inspector) whatIf(ctx context.Context, c *catalog.Machine, about api.A
 		return fail(err)
 	}
 	if q := about.WhatIf.Groups; q != nil {
-		if change.Groups, err = changedGroups(c, input.Groups, q); err != nil {
+		if change.Groups, err = in.changedGroups(ctx, c, input.Groups, q); err != nil {
 			return fail(err)
 		}
 	}
@@ -134,11 +134,16 @@ func changeOf(c *catalog.Machine, q *view.WhatIf, ns catalog.Names) (placement.C
 }
 
 // changedGroups returns the groups that a question selects, with their new settings.
-func changedGroups(c *catalog.Machine, groups []placement.Group, q *view.WhatIfGroups) ([]placement.Group, error) {
+func (in *Inspector) changedGroups(
+	ctx context.Context, c *catalog.Machine, groups []placement.Group, q *view.WhatIfGroups,
+) ([]placement.Group, error) {
 	if q.Name != "" {
 		g, ok := c.Find(q.Name)
 		if !ok {
-			return nil, fmt.Errorf("group %q: %w", q.Name, group.ErrNoGroup)
+			var err error
+			if g, err = in.Router.GroupNow(ctx, q.Name); err != nil {
+				return nil, err
+			}
 		}
 		if err := g.CheckUsed(); err != nil {
 			return nil, err

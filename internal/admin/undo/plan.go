@@ -23,14 +23,16 @@ const listed = 100
 func serves(g *catalog.Group) bool { return g.Phase != catalog.Loading && g.Phase != catalog.Archived }
 
 // objectsOf returns the groups of a rewind. One that has begun leaves out those that were added later.
-func objectsOf(c *catalog.Machine, r *catalog.Rewind) []*catalog.Group {
+func objectsOf(c *router.Complete, r *catalog.Rewind) []*catalog.Group {
 	return c.AllGroupsIf(func(g *catalog.Group) bool {
 		return serves(g) && r.Selects(g.Name, g.Type) && (r.Below == 0 || g.ID < r.Below)
 	})
 }
 
 // selected returns the groups of a rewind and their types. It fails unless each type has a history for the time, and for an object that has lost its.
-func (u *Undoer) selected(ctx context.Context, c *catalog.Machine, r *catalog.Rewind) (all []*catalog.Group, types []string, err error) {
+func (u *Undoer) selected(
+	ctx context.Context, c *router.Complete, r *catalog.Rewind,
+) (all []*catalog.Group, types []string, err error) {
 	if r.SelectsAll() {
 		return nil, nil, fmt.Errorf("%w: give the name of an object, a prefix or a type", group.ErrInvalidArgument)
 	}
@@ -78,7 +80,7 @@ func (u *Undoer) Plan(ctx context.Context, o view.RewindOptions) (view.RewindPla
 }
 
 // plan also reserves the unique keys of a rewind that has frozen its objects.
-func (u *Undoer) plan(ctx context.Context, c *catalog.Machine, r *catalog.Rewind) (view.RewindPlan, error) {
+func (u *Undoer) plan(ctx context.Context, c *router.Complete, r *catalog.Rewind) (view.RewindPlan, error) {
 	all, types, err := u.selected(ctx, c, r)
 	plan := view.RewindPlan{Selected: len(all), Objects: []view.ObjectRewind{}, Problems: []string{}}
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/history"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -176,7 +177,7 @@ func (u *Undoer) finish(ctx context.Context, r *catalog.Rewind, g *catalog.Group
 }
 
 // lostSince names an object that a rewind has missed, or returns "".
-func lostSince(c *catalog.Machine, r *catalog.Rewind) string {
+func lostSince(c *router.Complete, r *catalog.Rewind) string {
 	for _, h := range c.Histories() {
 		for _, l := range h.Losses {
 			if r.Selects(l.Name, h.Type) && l.To >= r.Number {

@@ -90,14 +90,14 @@ func (u *Undoer) declare(ctx context.Context) {
 // declarePause limits how often declare looks at a busy catalog.
 const declarePause = 250 * time.Millisecond
 
-// table returns an up-to-date copy of the whole catalog. The node must lead the catalog, or have called HoldTable.
-func (u *Undoer) table(ctx context.Context) (*catalog.Machine, error) {
-	_, err := u.catalog(ctx)
-	c := u.Router.Catalog.Load()
-	if err == nil && c == nil {
-		err = router.ErrNoTable
+// table returns an up-to-date, complete copy of the catalog. The node must lead the catalog, or have called HoldTable.
+func (u *Undoer) table(ctx context.Context) (*router.Complete, error) {
+	if _, err := u.catalog(ctx); err != nil {
+		return nil, err
 	}
-	return c, err
+	ctx, cancel := u.Router.WithTimeout(ctx)
+	defer cancel()
+	return u.Router.ListableCatalog(ctx)
 }
 
 // catalog returns an up-to-date view.
@@ -177,12 +177,13 @@ func (u *Undoer) Drop(ctx context.Context, prefix string) (int, error) {
 			return 0, err
 		}
 	}
-	c := u.Router.Catalog.Load()
-	if c == nil {
-		c, err = u.Router.BorrowTable(ctx) // this node's disk may be too full for a copy
-		if err != nil {
-			return 0, err
-		}
+	table := u.table
+	if u.Router.Catalog.Load() == nil {
+		table = u.Router.BorrowTable // this node's disk may be too full for a copy
+	}
+	c, err := table(ctx)
+	if err != nil {
+		return 0, err
 	}
 	// An idle object may still have the history of a policy that has ended.
 	all := c.AllGroupsIf(func(g *catalog.Group) bool {

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
@@ -197,7 +198,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 }
 
 // refuseWhileRestored refuses a backup of a fleet that has only a part of its groups back.
-func refuseWhileRestored(c *catalog.Machine) error {
+func refuseWhileRestored(c catalog.View) error {
 	for _, r := range c.Restores().Incomplete() {
 		if r.Whole() {
 			return fmt.Errorf("%w from backup %s: complete that first: %w", backup.ErrRestoring, r.Backup, catalog.ErrRefused)
@@ -212,7 +213,7 @@ func describe(g *catalog.Group) backup.Group {
 }
 
 // unusedGroups returns the selected groups that nobody has used yet, many in one record.
-func unusedGroups(c *catalog.Machine, selected view.Selection) (all []backup.Group) {
+func unusedGroups(c *router.Complete, selected view.Selection) (all []backup.Group) {
 	const page = 1000
 	open := make(map[*catalog.Spec]int) // the record that takes more names
 	for list := c.List("", page, true); len(list) > 0; list = c.List(list[len(list)-1].Name, page, true) {

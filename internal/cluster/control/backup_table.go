@@ -2,11 +2,10 @@ package control
 
 import (
 	"context"
-	"fmt"
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -32,7 +31,7 @@ func (ctl *Backups) tableForBackup(ctx context.Context) (t *backupTable, release
 }
 
 // complete is like Router.CompleteCatalog.
-func (t *backupTable) complete(ctx context.Context) (*catalog.Machine, error) {
+func (t *backupTable) complete(ctx context.Context) (*router.Complete, error) {
 	if !t.borrows {
 		return t.Router.CompleteCatalog(ctx)
 	}
@@ -40,10 +39,7 @@ func (t *backupTable) complete(ctx context.Context) (*catalog.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(t.Awaited(c)) > 0 {
-		return nil, fmt.Errorf("the catalog was recovered, and does not know all groups yet: %w", rpc.ErrNobodyToAsk)
-	}
-	t.borrowed.Store(c)
+	t.borrowed.Store(c.Machine())
 	return c, nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
@@ -49,28 +48,11 @@ type Deps struct {
 	Draw         func() uint64 // a random number, never zero
 }
 
-// AllTold returns an error until each node that gossip hears has told a recovered catalog which groups it hosts. The copy from which the
-// catalog was recovered may lack that a group has begun. Then that group must come back, and not begin again.
-func (ctl *Deps) AllTold(ctx context.Context) error {
-	if c := ctl.Catalog.CurrentView(); ctl.Catalog.Group() == ident.Catalog || c != nil && len(ctl.Awaited(c)) == 0 {
-		return nil
-	}
-	if _, err := ctl.Router.CurrentView(ctx); err != nil {
-		return err
-	}
-	c := ctl.Catalog.CurrentView()
-	if c == nil {
-		return fmt.Errorf("this node has no copy of the recovered catalog yet: %w", rpc.ErrNobodyToAsk)
-	}
-	if missing := ctl.Awaited(c); len(missing) > 0 {
-		names := catalog.NamesOf(c.Nodes()).AllOf(missing)
-		return fmt.Errorf("the catalog was recovered, and does not know yet which groups are on %s (see fleetctl doctor): %w", strings.Join(names, ", "), rpc.ErrNoAnswer)
-	}
-	return nil
-}
-
 // Awaited returns the nodes that gossip hears and that may host groups which a recovered catalog does not know.
 func (ctl *Deps) Awaited(c catalog.View) []ident.NodeID {
+	if c.ID() == ident.Catalog {
+		return nil
+	}
 	nodes := append(ctl.Peers.Active(), ctl.ID)
 	if c.LostTable() { // any group may be on the nodes that are down
 		for _, n := range c.Nodes() {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -55,8 +54,9 @@ func (ctl *Effects) changeEffects(ctx context.Context, change effects.Change) (c
 		}
 	}
 	ended := c.EndedAs(name)
-	if !exists && len(ended) == 0 {
-		return 0, fmt.Errorf("group %q: %w", name, group.ErrNoGroup)
+	if (!exists || g.Unused()) && len(ended) == 0 {
+		_, err := ctl.Router.GroupNow(ctx, name) // this copy may not be complete
+		return 0, err
 	}
 	more, err := ctl.changeEffectsOfEnded(ctx, ended, change)
 	return changed + more, err

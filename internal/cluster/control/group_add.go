@@ -64,11 +64,7 @@ type AddRequest struct {
 // date. A copy that lacks a node which has just joined would start the group with too few members, and the loss of one node
 // could then be too much for it.
 func (ctl *Groups) placeGroup(ctx context.Context, r *AddRequest) (*placedGroup, error) {
-	look := ctl.Router.CompleteCatalog
-	if r.Replaces != 0 {
-		look = ctl.Router.CurrentCatalog // it has the group, and other nodes need not say what they host
-	}
-	c, err := look(ctx)
+	c, err := ctl.catalogToPlace(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -102,6 +98,18 @@ func (ctl *Groups) placeGroup(ctx context.Context, r *AddRequest) (*placedGroup,
 		Load: r.Load, Replaces: r.Replaces, ReplacesEpoch: r.ReplacesEpoch, Recovered: r.Recovered, Home: home,
 	}
 	return &placedGroup{c.ID(), *add}, nil
+}
+
+// catalogToPlace returns a complete copy, unless the new group replaces one that has its name already.
+func (ctl *Groups) catalogToPlace(ctx context.Context, r *AddRequest) (*catalog.Machine, error) {
+	if r.Replaces != 0 {
+		return ctl.Router.CurrentCatalog(ctx)
+	}
+	c, err := ctl.Router.CompleteCatalog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.Machine(), nil
 }
 
 // A placedGroup is the command that adds a group to one catalog.
@@ -164,7 +172,7 @@ func awaitRewind(c *catalog.Machine, name, typeName string) error {
 
 // restoreGroup adds a group with the state of an archive, which is removed when the group serves.
 func (ctl *Groups) restoreGroup(ctx context.Context, r AddRequest) error {
-	c, err := ctl.Router.CurrentCatalog(ctx)
+	c, err := ctl.Router.CompleteCatalog(ctx)
 	if err != nil {
 		return err
 	}

@@ -189,7 +189,7 @@ func (ctl *Groups) beginGroups(ctx context.Context, r *BeginRequest) (reply Begi
 		if err != nil {
 			return reply, err
 		}
-		begin, refused := ctl.placeUnused(ctx, c, r)
+		begin, refused := ctl.placeUnused(ctx, c.Machine(), r)
 		reply.Refused = refused
 		if len(begin.Groups) == 0 {
 			return reply, nil
@@ -199,9 +199,9 @@ func (ctl *Groups) beginGroups(ctx context.Context, r *BeginRequest) (reply Begi
 			reply.Begun, err = begin.Result(result)
 			ctl.announceCommit(ctx)
 			if r.Create != nil {
-				reply.Created = ctl.tellCreated(c, reply.Begun)
+				reply.Created = ctl.tellCreated(c.Machine(), reply.Begun)
 			}
-			ctl.awaitMembers(ctx, c, reply.Begun)
+			ctl.awaitMembers(ctx, c.Machine(), reply.Begun)
 		}
 		var no *catalog.Refusal
 		switch {

@@ -55,7 +55,7 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 		return none, err
 	}
 	defer release()
-	c, err := ctl.Router.CurrentCatalog(ctx)
+	c, err := ctl.Router.CompleteCatalog(ctx)
 	if err != nil {
 		return none, err
 	}
@@ -105,11 +105,11 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 		return none, err
 	}
 	if o.DropLingering {
-		if c, err = ctl.Router.CurrentCatalog(ctx); err != nil {
+		if c, err = ctl.Router.CompleteCatalog(ctx); err != nil {
 			return none, err
 		}
 	}
-	held, err := ctl.holdRestore(ctx, c, head.ID, o)
+	held, err := ctl.holdRestore(ctx, c.Machine(), head.ID, o)
 	if err != nil {
 		return none, err
 	}
@@ -235,7 +235,7 @@ func (l *leftOut) add(outcome error, names ...string) error {
 
 // selectFor returns the selection with which a fleet restores all groups of a backup. A fleet that is in use can only take a backup of some
 // groups, so that all other names stay in service.
-func selectFor(c *catalog.Machine, head *backup.Head) (view.Selection, error) {
+func selectFor(c *router.Complete, head *backup.Head) (view.Selection, error) {
 	for g := range c.EachGroup() {
 		switch {
 		case g.Type == globalindex.ShardType, strings.HasPrefix(g.Recovered, restoredFrom(head)), g.Phase == catalog.Loading && head.Selected == nil:

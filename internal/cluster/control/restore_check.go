@@ -13,13 +13,14 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // A restoreCheck looks at all selected groups of a backup before the first one is added. It changes nothing.
 type restoreCheck struct {
 	*Restores
-	fleet   *catalog.Machine
+	fleet   *router.Complete
 	head    *backup.Head
 	options view.RestoreOptions
 	keys    Rehearsal       // nil if no type has a unique index

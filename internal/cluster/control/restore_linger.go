@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -19,7 +20,9 @@ import (
 const dropsAtOnce = 8
 
 // clearLingering refuses a restore that lingering groups would falsify, or removes them. It runs before the restore is recorded.
-func (ctl *Restores) clearLingering(ctx context.Context, c *catalog.Machine, head *backup.Head, o view.RestoreOptions) error {
+func (ctl *Restores) clearLingering(
+	ctx context.Context, c *router.Complete, head *backup.Head, o view.RestoreOptions,
+) error {
 	if !o.DropLingering && (o.KeepExisting || len(o.Names) == 1) {
 		return nil
 	}

@@ -3,6 +3,7 @@ package control
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -100,11 +101,7 @@ func (ctl *Balancing) ChangeGroups(ctx context.Context, names []string, replicas
 	}
 	ctx, cancel := ctl.Router.WithTimeout(ctx)
 	defer cancel()
-	result, err := ctl.Router.Propose(ctx, change)
-	if err != nil {
-		return err
-	}
-	missing, err := change.Result(result)
+	missing, err := ctl.proposeChange(ctx, change)
 	if err != nil {
 		return err
 	}
@@ -119,4 +116,26 @@ func (ctl *Balancing) ChangeGroups(ctx context.Context, names []string, replicas
 		return fmt.Errorf("%d of %d groups do not exist, the first is %q; the others are changed: %w", len(missing), len(names), missing[0], group.ErrNoGroup)
 	}
 	return nil
+}
+
+// proposeChange returns the names that have no group. A recovered catalog also skips those that it has yet to adopt, so
+// a complete copy must confirm them.
+func (ctl *Balancing) proposeChange(ctx context.Context, change *catalog.ChangeGroups) (missing []string, err error) {
+	for {
+		result, refusal := ctl.Router.Propose(ctx, change)
+		missing, err = change.Names, refusal
+		if refusal == nil {
+			missing, err = change.Result(result)
+		}
+		if len(missing) == 0 || err != nil && !errors.Is(err, group.ErrNoGroup) {
+			return nil, err
+		}
+		now, err := ctl.Router.Records(ctx, catalog.Wanted{Names: missing})
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(now.FindAll(missing), func(g *catalog.Group) bool { return g != nil }) {
+			return missing, refusal
+		}
+	}
 }

@@ -201,7 +201,7 @@ func (e *Eraser) decide(life context.Context) error {
 	}
 	ctx, cancel = e.Exec.WithTimeout(life, rpc.ServeTimeout)
 	defer cancel()
-	if e.Indexes.Any() || s.Unswept != "" {
+	if e.Indexes.Any(ctx) || s.Unswept != "" {
 		return record(next.BeginSweeping(), "erase_begun", next.Number)
 	}
 	return record(next.Begin(), "erase_begun", next.Number)

@@ -15,8 +15,8 @@ import (
 
 // Indexes are the fleet's global indexes.
 type Indexes interface {
-	// Any reports whether there is one.
-	Any() bool
+	// Any reports whether there may be one.
+	Any(context.Context) bool
 	// Forget returns nil when they have no key of a row that was deleted or overwritten before the call.
 	Forget(context.Context) error
 }

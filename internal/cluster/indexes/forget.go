@@ -12,23 +12,23 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-// Any reports whether the fleet has an index or a shard of one, as far as this node knows.
-func (s *Service) Any() bool {
+// Any reports whether the fleet may have an index or a shard of one.
+func (s *Service) Any(ctx context.Context) bool {
 	records := s.Catalog.Indexes()
 	for i := 0; records != nil && i < len(records.All); i++ {
 		if !records.All[i].Dropped {
 			return true
 		}
 	}
-	c := s.Catalog.Load()
-	return c != nil && len(orphans(c, nil)) > 0
+	c, err := s.Router.CompleteCatalog(ctx)
+	return err != nil || len(orphans(c, nil)) > 0
 }
 
 // Forget returns nil when no shard and no queue has a key of a row that was deleted or overwritten before the call. It asks every object of an indexed type.
 func (s *Service) Forget(ctx context.Context) error {
 	c, records, err := s.currentTable(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("global indexes: %w", err)
 	}
 	for _, x := range records.All {
 		if x.Dropped {

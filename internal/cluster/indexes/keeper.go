@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -87,7 +88,7 @@ func (s *Service) removeOrphans(ctx context.Context) {
 }
 
 // orphans returns the shards that no layout of the indexes has.
-func orphans(c *catalog.Machine, indexes []*globalindex.Index) (all []*catalog.Group) {
+func orphans(c *router.Complete, indexes []*globalindex.Index) (all []*catalog.Group) {
 	used := make(map[string]bool)
 	for _, x := range indexes {
 		for _, t := range targets(x) {

@@ -109,9 +109,9 @@ func (k *keeper) change(ctx context.Context, t target, edit func(*globalindex.In
 
 // build indexes the next objects. One that is added meanwhile follows the layout from its first command on.
 func (k *keeper) build(ctx context.Context, t target) error {
-	c, err := k.Router.CurrentCatalog(ctx)
+	c, err := k.Router.CompleteCatalog(ctx)
 	if err != nil {
-		return err
+		return k.noteWaits(ctx, t, err)
 	}
 	names := namesOf(c, t.Type, group.Filter{After: t.layout.Cursor}, visitedObjects)
 	if r := c.Rewind(); t.Unique && r.Stage != catalog.RewindOver && cmp.Or(r.Type, t.Type) == t.Type { // it may have reserved its keys only in older layouts

@@ -90,11 +90,17 @@ func (s *Service) recordOf(typeName, index string) *globalindex.Index {
 // RetireLagging implements control.Indexes.
 func (s *Service) RetireLagging(ctx context.Context, types []string) error {
 	for _, x := range s.recorded(types) {
-		c := s.Catalog.Load()
-		if x.Unique || c != nil && len(namesOf(c, x.Type, group.Filter{}, 1)) > 0 { // then the first attempt has retired it
+		if x.Unique {
 			continue
 		}
-		err := s.amend(ctx, x.Type, x.Name, func(x *globalindex.Index, _ *poll) (*globalindex.Index, error) {
+		c, err := s.Router.CompleteCatalog(ctx)
+		if err != nil {
+			return err
+		}
+		if len(namesOf(c, x.Type, group.Filter{}, 1)) > 0 { // then the first attempt has retired it
+			continue
+		}
+		err = s.amend(ctx, x.Type, x.Name, func(x *globalindex.Index, _ *poll) (*globalindex.Index, error) {
 			next := x.Clone()
 			for i := range next.Layouts {
 				next.Layouts[i].Stage = globalindex.Retired

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
@@ -237,7 +238,7 @@ func (s *Service) ServeObjects(ctx context.Context, r ObjectsRequest) ([]string,
 }
 
 // namesOf returns the first names of a type's objects that a filter selects, with those that linger.
-func namesOf(c *catalog.Machine, typeName string, f group.Filter, limit int) (names []string) {
+func namesOf(c *router.Complete, typeName string, f group.Filter, limit int) (names []string) {
 	for after := f.After; ; {
 		some := c.Groups(after, 1000)
 		for _, g := range some {

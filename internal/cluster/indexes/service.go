@@ -104,10 +104,10 @@ func (s *Service) current(ctx context.Context) (catalog.View, *globalindex.Recor
 }
 
 // currentTable is current for the catalog's leader, which needs all groups.
-func (s *Service) currentTable(ctx context.Context) (*catalog.Machine, *globalindex.Records, error) {
-	_, records, err := s.current(ctx)
-	c := s.Catalog.Load()
-	if err == nil && c == nil {
+func (s *Service) currentTable(ctx context.Context) (*router.Complete, *globalindex.Records, error) {
+	c, err := s.Router.CompleteCatalog(ctx)
+	records := s.Catalog.Indexes()
+	if err == nil && records == nil {
 		err = router.ErrNoTable
 	}
 	return c, records, err

@@ -41,13 +41,13 @@ type loans struct {
 
 // BorrowTable returns a copy of a holder's catalog, with everything that was committed before the call. The copy never
 // changes. Unlike Role.HoldTable, this writes nothing on any node, so it works with full disks.
-func (r *Router) BorrowTable(ctx context.Context) (*catalog.Machine, error) {
+func (r *Router) BorrowTable(ctx context.Context) (*Complete, error) {
 	err := errNoHolder
 	for _, id := range r.Holders() {
 		c := catalog.New()
 		err = c.Restore(&tableReader{ctx: ctx, router: r, holder: id})
 		if err == nil {
-			return c, nil
+			return r.checkComplete(c)
 		}
 	}
 	return nil, fmt.Errorf("read the table of groups from another node: %w: %w", err, rpc.ErrNobodyToAsk)
@@ -90,7 +90,7 @@ func (r *Router) ServeTable(ctx context.Context, asked TableRequest) (_ TablePar
 }
 
 func (r *Router) lendTable(ctx context.Context) (loan int64, err error) {
-	c, err := r.CurrentCatalog(ctx)
+	c, err := r.CompleteCatalog(ctx)
 	if err != nil {
 		return 0, err
 	}

@@ -97,9 +97,10 @@ func (r *Router) AskHolder(ctx context.Context, id ident.NodeID, b []byte, timeo
 }
 
 // Records returns at least the wanted records, with everything that was committed before the call.
+// If one of the names is absent or unused, the records come from a complete copy.
 func (r *Router) Records(ctx context.Context, w catalog.Wanted) (catalog.Records, error) {
 	if r.Catalog.Load() != nil {
-		c, err := r.CurrentCatalog(ctx)
+		c, err := r.catalogFor(ctx, w.Names...)
 		if err == nil {
 			return c, nil
 		} else if !r.Catalog.Subscribes() {
@@ -121,7 +122,7 @@ func (r *Router) ServeRecords(ctx context.Context, body []byte) ([]byte, error) 
 	if err := rpc.DecodeBody(body, &w); err != nil {
 		return nil, err
 	}
-	c, err := r.CurrentCatalog(ctx)
+	c, err := r.catalogFor(ctx, w.Names...)
 	if err != nil {
 		return nil, err
 	}

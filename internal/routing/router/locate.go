@@ -65,12 +65,16 @@ func (r *Router) LocateEnded(ctx context.Context, name string, id group.CommandI
 	if err != nil {
 		return LocateReply{}, err
 	}
+	_, incomplete := r.checkComplete(c)
 	var ids []ident.GroupID
 	for _, e := range c.EndedAs(name) {
 		ids = append(ids, e.ID)
 	}
 	if e, ok := c.Ended(session.SessionOwner(id, ids)); ok {
 		return r.reply(name, e.ID, e.Type, e.Nodes)
+	}
+	if incomplete != nil {
+		return LocateReply{}, incomplete
 	}
 	return LocateReply{}, fmt.Errorf("no group %q has ended lately: %w", name, group.ErrNoGroup)
 }
@@ -198,14 +202,7 @@ func (r *Router) groupNamed(ctx context.Context, name string) (*catalog.Group, e
 			return g, nil
 		}
 	}
-	of := r.Catalog.Group()
-	if err := r.Groups.AllTold(ctx); err != nil {
-		return nil, fmt.Errorf("group %q: %w", name, err)
-	}
 	g, err := r.GroupNow(ctx, name)
-	if r.Catalog.Group() != of { // the nodes have told the former catalog
-		return nil, fmt.Errorf("group %q: %w", name, errRecoveredMeanwhile)
-	}
 	if errors.Is(err, group.ErrNoGroup) || err == nil && g.Unused() {
 		c := r.Catalog.Load()
 		if c == nil {
@@ -223,7 +220,7 @@ func (r *Router) groupNamed(ctx context.Context, name string) (*catalog.Group, e
 
 // GroupNow brings this node's copy of the catalog up to date, and finds a group in it. Nobody may have used the group yet.
 func (r *Router) GroupNow(ctx context.Context, name string) (*catalog.Group, error) {
-	c, err := r.CurrentCatalog(ctx)
+	c, err := r.catalogFor(ctx, name)
 	if err != nil {
 		return nil, err
 	}

@@ -1,11 +1,10 @@
 package router
 
 import (
-	"context"
 	"errors"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
@@ -21,20 +20,14 @@ func TestHazard69_ARecoveredCatalogDoesNotForgetWhatAGroupHas(t *testing.T) {
 	if _, err := machine.Apply(1, 1, b); err != nil {
 		t.Fatal(err)
 	}
-	r := &Router{Exec: scheduler.NewScope(scheduler.System), Catalog: new(catalog.Local)}
-	r.Catalog.Swap(machine)
-	r.Groups = told{all: func(context.Context) error { return rpc.ErrNoAnswer }}
+	r := &Router{Catalog: new(catalog.Local), Groups: awaitsANode{}}
 	for _, name := range []string{"seems unused", "seems not to exist"} {
-		if reply, err := r.Locate(t.Context(), name); !errors.Is(err, rpc.ErrNoAnswer) || !Retriable(err) {
-			t.Errorf("%s: %+v, %v", name, reply, err)
+		if err := r.checkNames(machine, []string{name}); !errors.Is(err, rpc.ErrNoAnswer) || !Retriable(err) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-// told replaces AllTold.
-type told struct {
-	Groups
-	all func(context.Context) error
-}
+type awaitsANode struct{ Groups }
 
-func (t told) AllTold(ctx context.Context) error { return t.all(ctx) }
+func (awaitsANode) Awaited(catalog.View) []ident.NodeID { return []ident.NodeID{1} }

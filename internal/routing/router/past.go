@@ -151,14 +151,18 @@ func (r *Router) ServePast(ctx context.Context, q PastRequest) (reply PastReply,
 }
 
 func (r *Router) lostHere(ctx context.Context, q PastRequest) ([]string, error) {
-	if err := cmp.Or(r.CheckPast(q.At), r.Groups.AllTold(ctx)); err != nil {
+	if err := r.CheckPast(q.At); err != nil {
 		return nil, err
 	}
 	for round := 0; ; round++ {
 		_, err := r.HistoryCatalog(ctx)
-		c := r.Catalog.Load()
-		if err != nil || c == nil {
+		current := r.Catalog.Load()
+		if err != nil || current == nil {
 			return nil, cmp.Or(err, ErrNoTable)
+		}
+		c, err := r.checkComplete(current)
+		if err != nil {
+			return nil, err
 		}
 		if len(c.Restores().Incomplete()) > 0 {
 			return nil, fmt.Errorf("a restore is not complete, so objects may be missing: %w", group.ErrNoHistory)

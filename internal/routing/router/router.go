@@ -43,9 +43,9 @@ type Groups interface {
 	Revive(ctx context.Context, name, typeName string, o *calloption.OnDemand) (bool, error)
 	// Begin gives a group its members that nobody has used yet. It returns nil if another node was faster, or has removed the group.
 	Begin(ctx context.Context, name string) error
-	// AllTold returns an error until a recovered catalog knows the groups that the nodes host. Before that, a group that seems not to
-	// exist, or not to be used, may have acknowledged commands.
-	AllTold(ctx context.Context) error
+	// Awaited returns the nodes that have yet to tell a recovered catalog which groups they host. Until they have, a
+	// group that seems to be absent or unused may have acknowledged commands.
+	Awaited(catalog.View) []ident.NodeID
 }
 
 // Router sends commands and queries to the leaders of groups, and gives the commands their ids.

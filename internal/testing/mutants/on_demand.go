@@ -31,7 +31,7 @@ var onDemandMutants = []Mutant{
 	},
 	{
 		Name: "recovered-catalog-begins-groups-at-once", Hazard: 69, File: "internal/cluster/control/deps.go", Level: ByTest,
-		Old: "missing := ctl.Awaited(c); len(missing) > 0 {", New: "missing := ctl.Awaited(c); len(missing) > 0 && false {",
+		Old: "if c.ID() == ident.Catalog {", New: "if true || c.ID() == ident.Catalog {",
 		Why:      "the group must have begun in the last moments before the catalog was lost",
 		CaughtBy: "./fleet -run ^TestHazard111_",
 	},
@@ -54,14 +54,15 @@ var onDemandMutants = []Mutant{
 		CaughtBy: "./fleet -run ^TestHazard111_",
 	},
 	{
-		Name: "recovered-catalog-forgets-what-a-group-has", Hazard: 69, File: "internal/routing/router/locate.go", Level: ByTest,
-		Old: "r.Groups.AllTold(ctx); err != nil {", New: "r.Groups.AllTold(ctx); err != nil && false {",
+		Name: "recovered-catalog-forgets-what-a-group-has", Hazard: 69, Level: ByTest,
+		File: "internal/routing/router/complete.go",
+		Old:  "if len(missing) > 0 {", New: "if len(missing) > 0 && false {",
 		Why:      "the group must have begun in the last moments before the catalog was lost",
 		CaughtBy: "./internal/routing/router -run ^TestHazard69_",
 	},
 	{
-		Name: "recovered-meanwhile", Hazard: 69, File: "internal/routing/router/locate.go", Level: ByTest,
-		Old: "if r.Catalog.Group() != of {", New: "if false && r.Catalog.Group() != of {",
+		Name: "recovered-meanwhile", Hazard: 69, File: "internal/routing/router/complete.go", Level: ByTest,
+		Old: "if c.ID() != r.Catalog.Group() {", New: "if false && c.ID() != r.Catalog.Group() {",
 		Why:      "the catalog must be recovered during a call, from a copy that lacks the first use of its group",
 		CaughtBy: "./fleet -run ^TestHazard69_NobodyTrusts",
 	},
