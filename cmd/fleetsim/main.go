@@ -9,6 +9,7 @@
 //	fleetsim --level model --for 20m   compare what callers see with package internal/testing/model
 //	fleetsim --level space --for 15m   fill small volumes with tables, and drain and lose nodes
 //	fleetsim --level platform          replace the machines of fleets, as an autoscaler does
+//	fleetsim --level runbooks          lose nodes, and recover as the runbooks say
 //	fleetsim --mutants                 plant bugs, one at a time, and show what finds each of them
 //	fleetsim --plant BUG --seed 42     run with one of them
 //
@@ -137,6 +138,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.StringVar(&s.level, "level", "group",
 		"what to simulate: group (groups on bare engines), fleet (whole nodes), all (both in turn), "+
 			"space (fleets on volumes that fill up), platform (fleets whose machines are replaced), "+
+			"runbooks (fleets that lose nodes, and an operator who recovers them), "+
 			"model (applications against the model of what callers may see), "+
 			"or core (a random schedule of package consensus; needs --seed)")
 	f.StringVar(&s.target, "target", "all",
@@ -223,7 +225,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 // levels are the values of --level, with the kinds of faults that each has.
 var levels = map[string]sim.Faults{
 	"group": sim.Groups.Faults(), "fleet": sim.Fleets.Faults(), "all": sim.AllFaults, "core": sim.AllFaults, "model": 0,
-	"space": 0, "platform": 0,
+	"space": 0, "platform": 0, "runbooks": 0,
 }
 
 // brokenWorlds are the values of --broken.

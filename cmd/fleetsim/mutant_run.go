@@ -18,7 +18,9 @@ import (
 // enough is how many seeds run with a bug before it counts as not found. It is a number and
 // not a time, so that a slow machine gets the same result. Each change of the code gives other runs, so it is about
 // twenty times what the rarest bugs need on average. Only a miss costs that much.
-var enough = map[string]int64{levelGroup: 5000, levelFleet: 800, levelSpace: 800, levelPlatform: 800, levelCore: 20_000}
+var enough = map[string]int64{
+	levelGroup: 5000, levelFleet: 800, levelSpace: 800, levelPlatform: 800, levelRunbooks: 800, levelCore: 20_000,
+}
 
 // grace is how much longer than its time limit a program with a bug may run, to finish its
 // current seed or search.

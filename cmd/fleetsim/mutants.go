@@ -33,6 +33,7 @@ const (
 	levelFleet    = "fleet"    // seeds of whole fleets
 	levelSpace    = "space"    // seeds of fleets on small volumes
 	levelPlatform = "platform" // seeds of fleets whose machines are replaced
+	levelRunbooks = "runbooks" // seeds of fleets that an operator recovers
 	levelCore     = "core"     // random schedules of the protocol alone
 	levelSearch   = "search"   // every schedule within a scope
 	levelTest     = "test"     // a test that was written for it
@@ -51,6 +52,8 @@ func trials(only string) []*trial {
 			t.attempt = []attempt{{levelSpace, []string{"--level", levelSpace}}}
 		case mutants.ByPlatform:
 			t.attempt = []attempt{{levelPlatform, []string{"--level", levelPlatform}}}
+		case mutants.ByRunbooks:
+			t.attempt = []attempt{{levelRunbooks, []string{"--level", levelRunbooks}}}
 		case mutants.ByCore:
 			t.attempt = []attempt{{level: levelCore}}
 		case mutants.BySearch:
@@ -171,7 +174,8 @@ func tryAll(ctx context.Context, s *settings, g *plantedBuild, all []*trial, std
 
 // speedRank is the sort key of a trial: the kinds that take longest come first.
 func (t *trial) speedRank() int {
-	return slices.Index([]string{levelFleet, levelSpace, levelPlatform, levelTest, levelSearch, levelGroup, levelCore},
+	return slices.Index(
+		[]string{levelFleet, levelSpace, levelPlatform, levelRunbooks, levelTest, levelSearch, levelGroup, levelCore},
 		t.attempt[0].level)
 }
 

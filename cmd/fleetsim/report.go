@@ -47,9 +47,10 @@ func (t *tally) add(r *sim.Result) {
 
 // checkAllowances adds a violation if the runs have checked too little.
 func (t *tally) checkAllowances() {
-	a := sim.VoidBanks
-	if _, err := a.Check(int(t.counts[a.Reason]), map[string]int{a.Of: int(t.counts[a.Of])}, false); err != nil {
-		t.violations = append(t.violations, err.Error())
+	for _, a := range append(slices.Clone(sim.RunbookAllowances), sim.VoidBanks) {
+		if _, err := a.Check(int(t.counts[a.Reason]), map[string]int{a.Of: int(t.counts[a.Of])}, false); err != nil {
+			t.violations = append(t.violations, err.Error())
+		}
 	}
 }
 

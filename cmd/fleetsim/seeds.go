@@ -28,6 +28,8 @@ func (s *settings) planFor(i uint64) sim.Plan {
 		return sim.SpacePlan(s.first + i)
 	case s.level == levelPlatform:
 		return sim.PlatformPlan(s.first + i)
+	case s.level == levelRunbooks:
+		return sim.RunbookPlan(s.first + i)
 	case s.level == "fleet":
 		return s.plan(sim.Fleets, s.first+i)
 	case s.level == "all" && i%eachFleet == eachFleet-1:
@@ -101,7 +103,7 @@ func runMany(ctx context.Context, s *settings, stderr io.Writer) (report, bool) 
 					if replay == "" {
 						replay = s.replay(p)
 					}
-					if !panicked && !p.Space && !p.Platform { // shrinking would panic again, and the seed decides all of these runs
+					if !panicked && !seedDecidesAll(p) { // shrinking would panic again
 						failing = append(failing, p)
 					}
 					fmt.Fprintf(stderr, "\nseed %d: %v\nreplay: %s\n", p.Seed, result.Violation, s.replay(p))
@@ -187,10 +189,13 @@ func program() string {
 	return "go run ./cmd/fleetsim"
 }
 
+// seedDecidesAll reports whether a plan ignores the flags for faults and sizes, so that it cannot be shrunk.
+func seedDecidesAll(p sim.Plan) bool { return p.Space || p.Platform || p.Runbooks }
+
 // replay returns the command that runs a plan again.
 func (s *settings) replay(p sim.Plan) string {
 	c := program()
-	if p.Space || p.Platform {
+	if seedDecidesAll(p) {
 		return fmt.Sprintf("%s --level %s --seed %d", c, s.level, p.Seed)
 	}
 	if p.Level == sim.Fleets {

@@ -50,6 +50,7 @@ const (
 	ByModel                 // generated applications, of package internal/testing/model
 	BySpace                 // seeds of fleets on volumes that fill up
 	ByPlatform              // seeds of fleets whose machines are replaced
+	ByRunbooks              // seeds of fleets that an operator recovers
 )
 
 // Mutant is a planted bug.

@@ -13,7 +13,7 @@
 //
 // Runs of disk space are fleets with tables on small volumes. They have episodes and invariants of
 // their own (space.go, space_check.go). So do runs on a platform, which replaces the machines of a
-// fleet (platform.go, platform_check.go).
+// fleet (platform.go, platform_check.go), and runs in which an operator follows the runbooks (runbooks.go).
 //
 // # Checks
 //

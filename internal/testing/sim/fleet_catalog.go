@@ -147,6 +147,9 @@ func (l *catalogModel) decide(meta group.Meta, b, answer []byte) {
 	}
 	l.settingsDecided(l.log)
 	l.keptStates()
+	if f.runbooks != nil {
+		f.runbooks.decided(groups)
+	}
 	if f.plan.Log != nil {
 		f.logf("the catalog decides at %d: %q: %v", meta.Index, b, err)
 	}

@@ -156,7 +156,7 @@ func (l *catalogModel) settingsOfGroup(was, g *catalog.Group) {
 	members, labels := membersSetting(g.Name, g.Replicas), labelsSetting(g.Name, g.Labels)
 	for _, s := range []groupSetting{members, labels} {
 		switch {
-		case was != nil && (s == membersSetting(was.Name, was.Replicas) || s == labelsSetting(was.Name, was.Labels)):
+		case was != nil && (s == membersSetting(g.Name, was.Replicas) || s == labelsSetting(g.Name, was.Labels)):
 			continue
 		case was != nil && !slices.Contains(l.f.balancing.groups, s):
 			l.f.violate(Limited, "%s should have %s from now on, for which nobody asked", s.name, s.value)

@@ -56,6 +56,9 @@ func (t *fleetWire) shaken(peer *machine) *handshake {
 		if h.err == nil {
 			t.taken[peer.node.id] = h.with
 			t.config.Handler.Connected(peer.node.id, peer.node.known(h.with.boot))
+			if f.runbooks != nil {
+				f.runbooks.met(t.m, peer)
+			}
 		}
 		t.n.busy()
 	})

@@ -99,6 +99,8 @@ func (m *machine) config() fleet.Config {
 	switch {
 	case p.Platform:
 		m.f.platform.adapt(m, &c)
+	case p.Runbooks:
+		m.f.runbooks.adapt(m, &c)
 	case p.founders > 0:
 		for i := range p.founders {
 			c.Join = append(c.Join, gossipAddr(i, 0))
@@ -160,7 +162,7 @@ func (m *machine) activate(x scheduler.Exec, api *fleet.Node) {
 
 func (m *machine) parts(p *process) deps.Node {
 	f, n := m.f, m.node
-	holders, routes := 0, cache.New()
+	holders, routes := f.plan.holders, cache.New()
 	if f.plan.fewHolders() {
 		holders = 3
 	}

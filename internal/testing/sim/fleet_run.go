@@ -37,6 +37,7 @@ type fleetRun struct {
 	rooms     *rooms       // nil in most runs
 	tellers   *tellers     // likewise
 	platform  *platformRun // likewise
+	runbooks  *runbookRun  // likewise
 
 	program   func(*node) []group.Type // in place of the run's own types, see Model
 	couriers  couriers

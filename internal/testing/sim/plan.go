@@ -35,6 +35,8 @@ type Plan struct {
 	Space bool
 	// Platform marks a run on a platform, see PlatformPlan.
 	Platform bool
+	// Runbooks marks a run of the runbooks, see RunbookPlan.
+	Runbooks bool
 
 	members, loops int
 	config         group.Config
@@ -54,6 +56,7 @@ type Plan struct {
 	// Of fleets alone.
 	copyRate                int64 // rowstore.Options.CopyRate
 	zones, founders         int
+	holders                 int           // of the catalog; 0 leaves it to the seed, see fewHolders
 	bursts                  bool          // a model makes many transactions at once
 	release4, release5      int           // how many of the nodes know only the rules of that release; NewPlan draws neither
 	rollsOut                bool          // they are upgraded during a run with a bank, see upgradeNext; no seed draws it

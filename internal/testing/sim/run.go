@@ -34,6 +34,8 @@ func Run(p Plan) Result {
 		w.runSpace()
 	case p.Platform:
 		w.runPlatform()
+	case p.Runbooks:
+		w.runRunbooks()
 	case p.Level == Fleets:
 		w.newFleet()
 		w.run()

@@ -53,6 +53,12 @@ const (
 	Drains       Invariant = "a node that stops hands over its replicas if it has time and room"
 	Released     Invariant = "a node that has left is neither listed nor needed"
 	Serves       Invariant = "only a fault fails a call through a ready node"
+	Retired      Invariant = "a group that was replaced stays replaced"
+	Newest       Invariant = "a name belongs to its newest life"
+	Listed       Invariant = "a listing is complete or fails"
+	Unique       Invariant = "a unique key is given once, or the duplicate is reported"
+	Reported     Invariant = "the status reports a record without replicas"
+	Versioned    Invariant = "the cluster version never falls"
 	Replays      Invariant = "a plan gives one run"
 )
 
