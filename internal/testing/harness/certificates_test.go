@@ -26,8 +26,16 @@ func TestAFleetOutlivesItsCertificates(t *testing.T) {
 	const valid = 10 * time.Second
 	ctx := within(t, 3*time.Minute)
 	ca := authority{certificates.NewAuthority(time.Now().AddDate(1, 0, 0))}
-	f, l := loaded(t, localfleet.Config{Nodes: 3, NodeFlags: ca.flags}, 6)
+	f := New(t, localfleet.Config{Nodes: 3, NodeFlags: ca.flags})
+	must(t, f.AddGroups(ctx, "g", 6, 3))
+	await(t, ctx, f, "all groups to be led and at rest", Quiet)
 	victim := f.Nodes()[1]
+	// While the victim can reach nobody, each call through it would hold up its caller for a whole timeout.
+	load := paced(f.Groups())
+	load.Through = []*localfleet.Node{f.Nodes()[0], f.Nodes()[2]}
+	l := f.StartLoad(load)
+	t.Cleanup(l.Halt)
+	progress(t, ctx, l)
 	ending := func() (ended time.Time) {
 		t.Helper()
 		must(t, ca.renew(f, valid))
