@@ -46,6 +46,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -111,6 +112,7 @@ type Node struct {
 
 	catalog *catalog.Local
 
+	retired  *retired.List
 	ready    chan struct{} // closed once Open is done; handlers wait for it
 	closing  scheduler.Lock
 	closed   chan struct{} // closed when Close is done

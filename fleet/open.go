@@ -35,6 +35,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/transport/credentials"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -127,6 +128,9 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	if err := n.bootstrap.RecordStart(ctx); err != nil {
 		return nil, err
 	}
+	if n.retired, err = retired.Open(n.store, n.bootstrap.Restored != "", n.log); err != nil {
+		return nil, err
+	}
 	if err := n.openFeed(); err != nil {
 		return nil, err
 	}
@@ -166,6 +170,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.exec.Background(n.bootstrap.KeepStarts)
 	n.exec.Background(n.bootstrap.KeepBuild)
 	n.exec.Background(n.bootstrap.ShareRefusals)
+	n.exec.Background(n.control.Retirements.Run)
 	return n, ctx.Err()
 }
 
@@ -192,6 +197,7 @@ func (n *Node) openWire(open func(wire.Config) (rpc.Wire, error)) error {
 	direct, err := open(wire.Config{
 		Fleet: n.bootstrap.Fleet, Node: n.id, Name: n.cfg.Name, Boot: n.boot, Starts: n.bootstrap.Starts, Gate: n.peers, Resolve: n.peers.Addr,
 		TLS: n.certificates.ForNodes(), SharedCertificate: n.cfg.SharedCertificate, NameOf: n.peers.Name, Handler: n.server, Logger: n.log,
+		Retired: n.retired,
 	})
 	if err != nil {
 		return err
@@ -221,6 +227,7 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, Indexes: n.indexes, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.bootstrap.Guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, OnDirect: n.courier.Direct, Rows: n.rowOptions(parts),
 		OnRenewHold: n.courier.RenewHold, Fleet: n.catalog,
+		Retired: n.retired, OnOtherRetired: func(node NodeID) { n.control.Retirements.FetchFrom(node) },
 		PassReceipts: func(leader NodeID, g GroupID, ids []group.CommandID) { n.router.SendReceipts(leader, g, ids) },
 		Unreached:    func() (failed, lost []ident.NodeID) { return n.peers.Unreached(n.wire.Peers()) },
 	})

@@ -46,7 +46,7 @@ func (n *Node) build(hasFolder bool) {
 		Wire: n.wire, Client: n.client, Peers: n.peers, Catalog: n.catalog,
 		Timeout: n.cfg.CallTimeout, Table: n.routes, Transactions: n.courier.Traces,
 		Histories: undo.Declared(n.types),
-		Build:     n.bootstrap.Build, OnConflict: n.metrics.CountConflict,
+		Build:     n.bootstrap.Build, OnConflict: n.metrics.CountConflict, Retired: n.retired,
 	}
 	n.members = &replicastatus.Members{
 		Snapshots: &n.host.Snapshots, Directory: &n.host.Directory,
@@ -62,6 +62,7 @@ func (n *Node) build(hasFolder bool) {
 		Calls: &n.host.Calls, Lifecycle: &n.host.Lifecycle, Snapshots: &n.host.Snapshots, Directory: &n.host.Directory, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions, EffectRunner: n.host.Effects,
 		Client: n.client,
 		Peers:  n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Events: n.events, Draw: n.bootstrap.NewID, Following: n.homes.Policy,
+		Retired: n.retired,
 	}, control.Config{
 		Start: start.Number, Limits: n.cfg.limits(), Rate: n.cfg.Backups.Rate, TempDir: n.tempDir(), Courier: n.courier, Follower: n.bootstrap,
 		Types: hosted, Defaults: n.cfg.Defaults,
@@ -114,6 +115,8 @@ func (n *Node) tie() {
 	n.feed.Directory, n.feed.Versions, n.feed.Router = &n.host.Directory, &n.host.Versions, n.router
 	n.router.Feed, n.router.Role = n.feed, n.bootstrap
 
+	// The host reads the list of retired groups, and must also hear when it grows.
+	n.retired.OnAdded = n.host.Snapshots.FenceRetired
 	// The reconciler asks members for their status, which includes its next step.
 	n.members.NextStep = n.reconciler.DescribeStep
 	// The bootstrap decides the identity with which the wire opens, and later joins the fleet through it.
@@ -147,6 +150,7 @@ func (n *Node) tie() {
 			return slices.Concat(n.certificates.Problems(), n.reloadProblems(), n.settingProblems(), n.backupProblems(), n.inspector.RestoreProblems())
 		}, Planning: scheduler.NewLock(), Refusals: &n.refusals, Conflicts: &n.metrics.Conflicts, Outcomes: &n.outcomes.Tally, EraseProgress: n.eraser.Progress,
 		TokensDigest: n.tokensDigest, Credentials: n.certificates.Public, Started: n.exec.Monotonic(), Types: n.types,
+		Retired: n.retired,
 	}
 }
 

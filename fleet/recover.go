@@ -22,8 +22,10 @@ import (
 // and the chosen member continues as before. If the outcome is unknown, for example because the process was killed,
 // Recover can be called again. An archive with the group's name is neither used nor changed.
 //
-// Do not start the missing nodes while Recover runs. If they are a majority of the group and cannot reach the catalog,
-// they may acknowledge commands, which are then lost.
+// Once Recover has succeeded, no node that it could reach uses the old group again, and a missing node stops its old
+// replica as soon as it connects to one of those nodes. Until then, the missing nodes may form a majority and
+// acknowledge commands of their own callers, which are lost. So stop them or their callers first, and do not start them
+// while Recover runs.
 func (n *Node) Recover(ctx context.Context, name, confirm string) error {
 	fail := func(err error) error { return fmt.Errorf("fleet: recover group %q: %w", name, err) }
 	if confirm != name {

@@ -14,6 +14,10 @@ import (
 
 const recoveryRisk = "acknowledged commands may be lost, messages lost or applied again, and transactions left half done"
 
+// missingMajority is the one case in which a recovery loses commands that were acknowledged after it.
+const missingMajority = "If the missing nodes still run or return, their old replicas serve the callers that reach " +
+	"them, until these nodes reach any other node. Those writes are lost too, so stop the nodes or their callers first."
+
 func newGroupRecover(a *app) *cobra.Command {
 	var confirm string
 	var all bool
@@ -23,6 +27,8 @@ func newGroupRecover(a *app) *cobra.Command {
 		Long: "recover repairs a group that has permanently lost its quorum. The group continues from the most\n" +
 			"up-to-date member that can be reached, and members that return later are deleted. Acknowledged\n" +
 			"commands are lost if no reachable member has them. If you can, bring the missing nodes back instead.\n\n" +
+			"Missing nodes that still run, or that return, cannot know of the recovery until they reach another\n" +
+			"node. Writes that they acknowledge until then are lost, so stop them or their callers first.\n\n" +
 			"recover changes nothing and exits with code 6 if the group has a leader, if a majority of its\n" +
 			"members is available, or if a node that may hold a member is alive but does not answer. It is safe\n" +
 			"to run again. Unless you set --timeout, it waits for as long as the state takes to copy.\n\n" +
@@ -42,7 +48,7 @@ func newGroupRecover(a *app) *cobra.Command {
 				return a.recoverGroups(ctx, confirm)
 			}
 			name := args[0]
-			what := fmt.Sprintf("Group %s will serve from what is left of it; %s.", name, recoveryRisk)
+			what := fmt.Sprintf("Group %s will serve from what is left of it; %s. %s", name, recoveryRisk, missingMajority)
 			if err := a.confirmRecovery(ctx, confirm, name, what); err != nil {
 				return err
 			}
@@ -74,14 +80,16 @@ func (a *app) recoverGroups(ctx context.Context, confirm string) error {
 	}
 	var names []string
 	for i := range groups {
-		if groups[i].Leader == "" && !groups[i].ElectsWhenCalled {
+		// The successor of a retired group may be on nodes that are down, and would lose its name to a recovery.
+		if groups[i].Leader == "" && !groups[i].ElectsWhenCalled && !groups[i].Retired {
 			names = append(names, groups[i].Name)
 		}
 	}
 	if len(names) == 0 {
 		return a.say(map[string]any{"done": "recover", "groups": 0}, "nothing to recover: all groups have a leader")
 	}
-	what := fmt.Sprintf("%s without a leader will serve from what is left; %s.", plural(len(names), "group"), recoveryRisk)
+	what := fmt.Sprintf("%s without a leader will serve from what is left; %s. %s",
+		plural(len(names), "group"), recoveryRisk, missingMajority)
 	if err := a.confirmRecovery(ctx, confirm, "all", what); err != nil {
 		return err
 	}

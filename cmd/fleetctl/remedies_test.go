@@ -194,6 +194,9 @@ var followedElsewhere = map[string]string{
 	"heldVersionProblems: node forget":       "TestADrainedNodeThatHoldsBackTheClusterVersionIsReported",
 	"failedProblem: group release":           "TestAGroupThatKillsTheProcessIsSetAside",
 	"removalProblem: group recover":          "TestAGroupThatCannotBeArchivedIsRecovered",
+	"retiredProblem: group recover":          "TestARetiredGroupThatAnOldCopyListsServesOnlyAfterARecovery",
+	"retiredProblem: group rm":               "TestARecoveredGroupKeepsItsNameInARecoveredCatalog",
+	"unconfirmedProblem: group rm":           "TestARestoredGroupKeepsItsNameInARecoveredCatalog",
 	"givesUp: group recover":                 "TestHazard291_NodesOfOldReleasesAreRefused", // withheld, not advised
 	"givesUp: catalog recover":               "TestHazard291_NodesOfOldReleasesAreRefused",
 }

@@ -205,6 +205,9 @@ type Group struct {
 	PreferLeader map[string]string `json:"prefer_leader,omitempty"`
 	// AtRisk is like [GroupStatus.AtRisk], but does not consider replicas that have failed on a running node.
 	AtRisk bool `json:"at_risk,omitempty" msgpack:",omitempty"`
+	// Retired says that the group was replaced or removed, and is listed only because the catalog was recovered from an
+	// older copy. It takes no calls.
+	Retired bool `json:"retired,omitempty" msgpack:",omitempty"`
 	// Load is set only if the request has asked for it, and the group's leader has answered.
 	Load *Load `json:"load,omitempty" msgpack:",omitempty"`
 }

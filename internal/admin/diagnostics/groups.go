@@ -198,7 +198,7 @@ func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about a
 			Name: g.Name, GroupID: g.ID, Type: g.Type, Replicas: g.Replicas,
 			Leader: ns.Of(leaders[g.ID].Leader), ElectsWhenCalled: leaders[g.ID].Elects, Members: ns.All(g.Configured()), Target: ns.All(g.Target),
 			Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), Unused: g.Unused(), Load: loads[g.ID],
-			AtRisk: atRisk(g, in.Peers.Hears),
+			AtRisk: atRisk(g, in.Peers.Hears), Retired: in.Retired.Has(g.ID),
 		}
 	}
 	return out, nil

@@ -35,6 +35,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 	"github.com/raftfleet/raftfleet/internal/transport/credentials"
@@ -62,6 +63,7 @@ type Inspector struct {
 	Peers        *peers.Peers
 	Catalog      *catalog.Local
 	Router       *router.Router
+	Retired      *retired.List
 	Members      *replicastatus.Members
 	Courier      *coordinator.Courier
 	Indexes      *indexes.Service

@@ -140,6 +140,9 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 		}
 		t.placement, t.leaderless = append(t.placement, r.Placement...), append(t.leaderless, r.Leaderless...)
 	})
+	if in.Catalog.Group() != ident.Catalog { // only a recovered catalog can list these
+		t.leaderless = append(t.leaderless, in.Retired.Groups()...)
+	}
 	t.refused, t.catalogLeader = in.refused(), cmp.Or(in.catalogLeader(), t.catalogLeader)
 	return t
 }
@@ -285,7 +288,7 @@ func (in *Inspector) Leaders(groups []ident.GroupID) map[ident.GroupID]known {
 	out := make(map[ident.GroupID]known)
 	for _, g := range groups {
 		switch info, ok := in.Directory.Info(g); {
-		case !ok || info.Ended():
+		case !ok || info.Ended() || in.Retired.Has(g):
 		case info.Leader != 0 && (info.Leader == in.ID || in.Peers.Hears(info.Leader)):
 			out[g] = known{Leader: info.Leader, Term: info.Term}
 		case info.Asleep:

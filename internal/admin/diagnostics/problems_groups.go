@@ -105,6 +105,9 @@ func (in *Inspector) catalogProblem(voters []ident.NodeID, ns catalog.Names, tab
 // leaderlessProblem says why a group has no leader: which nodes are missing, which are unresponsive, and where its members have
 // failed.
 func (in *Inspector) leaderlessProblem(g *catalog.Group, ns catalog.Names, table leaderTable) view.Problem {
+	if in.Retired.Has(g.ID) {
+		return retiredProblem(g.Name)
+	}
 	failed, members := slices.Sorted(slices.Values(ns.AllOf(table.failed(g.Name)))), len(g.Configured())
 	if len(failed) > 0 && 2*len(failed) >= members {
 		return withFailedMembers(g.Name, members, failed, nil)
@@ -121,12 +124,38 @@ func (in *Inspector) leaderlessProblem(g *catalog.Group, ns catalog.Names, table
 	if 2*len(missing) < members && 2*(len(failed)+len(missing)) >= members {
 		return withFailedMembers(g.Name, members, failed, missing)
 	}
+	if g.Unconfirmed && 2*(len(missing)+len(noAnswer)) < members {
+		return unconfirmedProblem(g.Name)
+	}
 	p := withoutLeader(g.Name, members, missing, noAnswer)
 	if len(missing) > 0 && 2*(len(missing)+len(noAnswer)) < members && in.hasBrokenLink(g, table) {
 		p.Reason = fmt.Sprintf("its members on %s are gone, and a link between the others is broken", strings.Join(missing, ", "))
 		p.Remedy = "fix the link, or bring " + strings.Join(missing, " or ") + " back"
 	}
 	return p
+}
+
+// retiredProblem describes a group that the catalog lists only because it was recovered from an old copy.
+func retiredProblem(group string) view.Problem {
+	remove := "fleetctl group rm " + quote.Operand(group)
+	return view.Problem{
+		Kind: "no_leader", Thing: group, Command: remove,
+		Reason: "it was replaced or removed, and the recovered catalog has lost that change",
+		Remedy: "first bring back any missing nodes, because they may have its successor; if you still need its old " +
+			"state, run fleetctl group recover " + quote.Operand(group) + "; otherwise remove it: " + remove,
+	}
+}
+
+// unconfirmedProblem describes a group whose listed nodes are there, and that has had no leader since the catalog was
+// recovered.
+func unconfirmedProblem(group string) view.Problem {
+	show := "fleetctl group show " + quote.Operand(group)
+	return view.Problem{
+		Kind: "no_leader", Thing: group, Command: show,
+		Reason: "it has had no leader since the catalog was recovered; it may have been removed, ended or moved before",
+		Remedy: "first bring back any missing nodes; then see " + show + ", and recover the group if it has a replica; " +
+			"otherwise remove it: fleetctl group rm " + quote.Operand(group),
+	}
 }
 
 // fixFailed does not restart nodes together: their other groups need a majority.

@@ -28,8 +28,9 @@ const (
 	Release5 = 5
 	Release6 = 6
 	Release7 = 7
+	Release8 = 8
 	// Newest is the newest version that this program knows.
-	Newest = Release7
+	Newest = Release8
 )
 
 // Accepts reports whether this program runs beside a node whose program knows versions up to known. That is true from the previous
@@ -151,4 +152,10 @@ const (
 	Receipts Feature = Release7
 	// Each node shares its groups with only a few others, by default in a new fleet.
 	Copysets Feature = Release7
+)
+
+// The features of release 8.
+const (
+	// A recovered catalog gives a name to its newest group, also if that was restored or recovered.
+	NewestLives Feature = Release8
 )

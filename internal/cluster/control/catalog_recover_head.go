@@ -86,9 +86,17 @@ func (ctl *Deps) archiveIfClosed(ctx context.Context, c catalog.View, g *catalog
 	if _, err := ctl.Calls.Committed(ctx, g.ID); err != nil && !errors.Is(err, protocol.ErrRemoved) {
 		return err
 	}
-	if info, _ := ctl.Directory.Info(g.ID); info.Sealed == 0 || info.Ended() || c.Restores().Close(g) {
+	// A seal of the present catalog belongs to a step that this node's record may not show yet.
+	info, _ := ctl.Directory.Info(g.ID)
+	if info.Sealed == 0 || info.Sealed >= c.ID().Generation() || c.Restores().Close(g) {
 		return nil
 	}
-	_, err := ctl.SetPhase(ctx, g, catalog.Archiving)
+	// An object that has ended has no state to keep, and its archive would block the name.
+	if dormant, err := ctl.Calls.IsDormant(ctx, g.ID); dormant || err != nil {
+		return err
+	}
+	_, err := ctl.Router.Propose(ctx, &catalog.SetPhase{
+		Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, To: catalog.Archiving,
+	})
 	return err
 }

@@ -57,6 +57,7 @@ type Control struct {
 	Configs         *Configs
 	Removals        *Removals
 	Recoveries      *Recoveries
+	Retirements     *Retirements
 	CatalogRecovery *CatalogRecovery
 	Backups         *Backups
 	Restores        *Restores
@@ -73,6 +74,7 @@ func New(d *Deps, c Config) *Control {
 	ctl.Configs = &Configs{Deps: d, groups: ctl.Groups}
 	ctl.Removals = &Removals{Deps: d, groups: ctl.Groups, effects: ctl.Effects, courier: c.Courier}
 	ctl.Recoveries = &Recoveries{Deps: d, groups: ctl.Groups, states: ctl.States}
+	ctl.Retirements = &Retirements{Deps: d}
 	ctl.CatalogRecovery = &CatalogRecovery{Deps: d, follower: c.Follower}
 	ctl.Backups = &Backups{Deps: d, types: c.Types, cuts: ctl.Cuts, states: ctl.States, courier: c.Courier, purgeAfter: c.Limits.PurgeAfter}
 	ctl.Restores = &Restores{Deps: d, groups: ctl.Groups, removals: ctl.Removals, tempDir: c.TempDir}

@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -45,6 +46,7 @@ type Deps struct {
 	Router       *router.Router
 	Members      *replicastatus.Members
 	Events       *events.Log
+	Retired      *retired.List
 	Draw         func() uint64 // a random number, never zero
 }
 

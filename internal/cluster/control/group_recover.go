@@ -50,7 +50,11 @@ func (ctl *Recoveries) recoverGroup(ctx context.Context, r *RecoverRequest) erro
 	if err := ctx.Err(); err != nil {
 		return err // a replica that did not answer in time may be alive
 	}
-	from, err := found.Survivor(ns)
+	choose := found.Survivor
+	if ctl.Retired.Has(g.ID) {
+		choose = found.mostComplete // its replicas elect no leader, however many there are
+	}
+	from, err := choose(ns)
 	if err != nil {
 		return err
 	}
@@ -69,6 +73,9 @@ func (ctl *Recoveries) Replace(ctx context.Context, g *catalog.Group, from Repli
 	return ctl.replace(ctx, g, how, func(recovering *catalog.Group, use stateUser) error {
 		return ctl.states.ReadUnsafe(ctx, recovering, from, use)
 	}, func(g *catalog.Group) error {
+		if ctl.Retired.Has(g.ID) {
+			return nil
+		}
 		// A large state takes time to move. A majority that has returned meanwhile may have acknowledged commands.
 		return ctl.Replicas(ctx, g).stillLost(from, ctl.nodeNames())
 	})
@@ -101,6 +108,7 @@ func (ctl *Recoveries) replace(ctx context.Context, g *catalog.Group, how string
 			return fmt.Errorf("it is not known whether the group was replaced; recover it again if it does not serve: %w", err)
 		} // it was replaced, and only the answer was lost
 	}
+	ctl.retire(ctx, g.ID)
 	ctl.Events.Add(view.Event{Kind: "group_recovered", Group: g.Name, Detail: how})
 	ctl.groups.awaitIndexed(ctx, g.Name)
 	return nil

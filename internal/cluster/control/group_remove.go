@@ -65,6 +65,7 @@ func (ctl *Removals) alreadyGone(ctx context.Context, r *RemoveRequest) error {
 	case archived || r.Keep:
 		return fmt.Errorf("group %q: %w", r.Name, group.ErrNoGroup)
 	}
+	ctl.retire(ctx, r.Group) // the node of that attempt may have stopped before it did so
 	return nil
 }
 
@@ -180,7 +181,13 @@ func (ctl *Removals) sealAndRemove(ctx context.Context, g *catalog.Group, force 
 	if settled.Debt != "" && !force {
 		return fmt.Errorf("%w: %s; try again when that is settled, or force the removal and lose it", catalog.ErrRefused, settled.Debt)
 	}
-	if _, err = ctl.Router.Propose(ctx, &catalog.RemoveGroup{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, Keep: keep}); err != nil {
+	mayServe := err != nil && !errors.Is(err, catalog.ErrRefused)
+	remove := &catalog.RemoveGroup{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, Keep: keep}
+	_, err = ctl.Router.Propose(ctx, remove)
+	if mayServe && (err == nil || errors.Is(err, group.ErrNoGroup) && ctl.wasRemoved(ctx, g.ID)) {
+		ctl.retire(ctx, g.ID)
+	}
+	if err != nil {
 		return err
 	}
 	if settled.Debt != "" {
@@ -190,6 +197,17 @@ func (ctl *Removals) sealAndRemove(ctx context.Context, g *catalog.Group, force 
 		run(ctx, func(ctx context.Context) { ctl.courier.CloseStreams(ctx, settled.Streams) })
 	}
 	return nil
+}
+
+// wasRemoved reports whether the catalog has dropped a group, and knows that it has not just ended.
+func (ctl *Removals) wasRemoved(ctx context.Context, g ident.GroupID) bool {
+	c, err := ctl.Router.CurrentCatalog(ctx)
+	if err != nil || c.MayExist(g) {
+		return false
+	}
+	_, listed := c.GroupByID(g)
+	_, ended := c.Ended(g)
+	return !listed && !ended
 }
 
 // sealTimeout limits how long a removal waits for the group's leader. A group without a leader can be removed too.

@@ -98,6 +98,11 @@ func (s Replicas) lackState(first []catalog.Member) bool {
 // epoch of the removal that sealed the group. A group that has a leader needs no recovery. Reopen also opens a group that has got its
 // first state.
 func (ctl *Deps) Reopen(ctx context.Context, g *catalog.Group, sealed uint64) error {
+	if g.Unconfirmed && sealed != 0 { // a node may be about to report the group that has the name now
+		if c := ctl.Catalog.CurrentView(); c == nil || len(ctl.Awaited(c)) > 0 {
+			return rpc.ErrNobodyToAsk
+		}
+	}
 	if c := ctl.Catalog.View(); g.Unconfirmed && g.Phase == catalog.Serving && c != nil && c.LostTable() {
 		return ctl.archiveIfClosed(ctx, c, g)
 	}
@@ -105,6 +110,10 @@ func (ctl *Deps) Reopen(ctx context.Context, g *catalog.Group, sealed uint64) er
 	case g.Phase == catalog.Recovering && !g.Lingers(): // else the next group of the name replaces it
 		return ctl.cancel(ctx, g)
 	case g.Phase == catalog.Serving && !g.MayLackState && sealed != 0 && g.PhaseEpoch > sealed:
+		// The node that has recovered the group does this too, but may have stopped.
+		if g.Recovered != "" && g.Replaces != 0 && !ctl.Retired.Has(g.Replaces) {
+			ctl.retire(ctx, g.Replaces)
+		}
 		if c := ctl.Catalog.View(); c == nil {
 			return rpc.ErrNobodyToAsk
 		} else if c.Restores().Close(g) {

@@ -205,6 +205,8 @@ func (ctl *States) serveRead(ctx context.Context, to ident.NodeID, r readRequest
 	var err error
 	if r.Recovery != 0 {
 		head, state, err = ctl.fence(ctx, r)
+	} else if ctl.Retired.Has(r.Group) {
+		return fmt.Errorf("the group was replaced or removed: %w", group.ErrNoMember)
 	} else if r.WholeLog {
 		head.StateInfo, state, err = ctl.Snapshots.OpenLog(ctx, r.Group)
 	} else {

@@ -116,6 +116,12 @@ func (s Replicas) Survivor(ns catalog.Names) (Replica, error) {
 	if unknown >= 0 {
 		return refuse("node %s does not say what it has of the group, and gossip still hears it: try again in half a minute, or stop the node if this does not change (%v)", ns.Of(s[unknown].Node), s[unknown].Err)
 	}
+	return s.mostComplete(ns)
+}
+
+// mostComplete returns the replica with the most complete log among those of the newest configuration.
+func (s Replicas) mostComplete(ns catalog.Names) (Replica, error) {
+	newest, runs := s.newest()
 	if !runs {
 		return refuse("none of its members can be reached: there is nothing to recover from; bring back one of the nodes %s", s.missing(ns))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -53,21 +54,44 @@ func (r *Reconciler) adopt(ctx context.Context, unknown []engine.Info) error {
 		if _, err := r.Router.Propose(ctx, a); err != nil {
 			return fmt.Errorf("tell the catalog of group %q, which it lost when it was recovered: %w", spec.Name, err)
 		}
+		if spec.Loaded {
+			_ = r.claimName(ctx, r.Catalog.Group(), info.Group, spec.Name) // its leader tries again, see confirm
+		}
 		r.Log.Warn("the catalog did not know a group that this node hosts, and has added it", "group", spec.Name, "group_id", info.Group)
 		r.Events.Add(view.Event{Kind: "group_adopted", Node: r.Name, Group: spec.Name, Detail: "the catalog lost it when it was recovered; group id " + info.Group.String()})
 		return nil
 	})
 }
 
+// claimName asks a catalog for the name of a group that began with a state, if the replica here shows that it had it.
+func (r *Reconciler) claimName(ctx context.Context, of, g ident.GroupID, name string) error {
+	if !r.Versions.FleetHas(feature.NewestLives) || r.Control.Retired.Has(g) {
+		return nil
+	}
+	if open, err := r.Calls.IsOpen(g); !open {
+		return err
+	}
+	if _, err := r.Router.ProposeTo(ctx, of, &catalog.ClaimName{Group: g, Name: name}); err != nil {
+		return fmt.Errorf("tell the catalog that group %s had the name %q: %w", g, name, err)
+	}
+	return nil
+}
+
 // confirm reports the members of a group that this node leads to a recovered catalog. An earlier leader that does not know yet that
 // it was replaced must not do that, so the leadership is confirmed after the members were read. A still later catalog must not get the
 // report: the members may have changed again before it began.
 func (r *Reconciler) confirm(ctx context.Context, l *ledGroup) error {
-	err := r.Exec.Outcome(ctx, func(done func(error)) {
-		r.Calls.Confirm(l.id, func(_ engine.ReadGrant, err error) { done(err) })
-	})
+	committed, err := r.Calls.Committed(ctx, l.id)
 	if err != nil {
 		return err
+	}
+	if l.record.MayLackState && l.record.Name != l.name {
+		if err := r.Calls.AwaitApplied(ctx, l.id, committed); err != nil {
+			return err
+		}
+		if err := r.claimName(ctx, l.of, l.id, l.name); err != nil {
+			return err
+		}
 	}
 	_, err = r.Router.ProposeTo(ctx, l.of, &catalog.Report{Group: l.id, Index: l.status.ConfigIndex, Members: membersOf(l.status.Config.Voters), Confirmed: true})
 	return err

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 )
 
 // compareAllEvery is how often everything is compared even if nothing has failed. This is only a safeguard, so it is less frequent if a node has
@@ -29,13 +30,14 @@ type hosted interface {
 // the groups that changed since the last look. It compares all of them when it does not know which did: at first, with another
 // copy of the catalog, after a restored snapshot, and after a failure.
 type differences struct {
-	node  ident.NodeID
-	host  hosted
-	copy  catalog.View     // the one that was compared last
-	index uint64           // everything up to here was compared
-	allAt time.Time        // when to compare everything again
-	seen  catalog.Position // nothing newer was compared
-	lacks bool             // the copy may lack removals of members here, see catalog.Machine.Lacks
+	node    ident.NodeID
+	host    hosted
+	retired *retired.List
+	copy    catalog.View     // the one that was compared last
+	index   uint64           // everything up to here was compared
+	allAt   time.Time        // when to compare everything again
+	seen    catalog.Position // nothing newer was compared
+	lacks   bool             // the copy may lack removals of members here, see catalog.Machine.Lacks
 }
 
 // toDo is the result of one look.
@@ -45,6 +47,7 @@ type toDo struct {
 	unfence []*catalog.Group // their member here was fenced for a recovery that is over
 	gone    []ident.GroupID  // removed from the fleet since the last look
 	adopt   []engine.Info    // hosted here, and the catalog cannot say whether they exist
+	deleted []ident.GroupID  // listed for this node by a recovered catalog, and perhaps deleted here since
 	all     bool             // everything was compared, not only the changes
 	lacks   bool             // see differences
 }
@@ -101,7 +104,8 @@ func (d *differences) compareAll(c catalog.View, now time.Time) toDo {
 		if _, ended := c.Ended(info.Group); !exists && ended {
 			continue
 		}
-		if !exists && mayExist {
+		// A retired group must not come back. A view with only the head cannot tell whether the catalog lists it.
+		if !exists && mayExist && (c.OnlyHead() || !d.retired.Has(info.Group)) {
 			do.adopt = append(do.adopt, info)
 			continue
 		}
@@ -158,6 +162,9 @@ func (do *toDo) compare(node ident.NodeID, id ident.GroupID, g *catalog.Group, e
 		do.unfence = append(do.unfence, g)
 	}
 	if do.lacks && g.Unconfirmed {
+		if !here && g.HostedBy(node) {
+			do.deleted = append(do.deleted, id)
+		}
 		return // the member may have been deleted here, and must not begin again without its votes
 	}
 	if m, ok := catalog.MemberOn(g.Target, node); ok {

@@ -39,7 +39,7 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 			return
 		}
 	}
-	d := differences{node: r.ID, host: r.Directory}
+	d := differences{node: r.ID, host: r.Directory, retired: r.Control.Retired}
 	for {
 		wait := compareAllEvery
 		changed, caughtUp := r.Catalog.Changed(), r.caughtUp.Load()
@@ -52,6 +52,9 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 			do := d.look(c, r.Exec.Now())
 			d.seen = c.Seen()
 			r.Router.ForgetSessions(do.gone)
+			for _, g := range do.deleted {
+				r.deleted.Store(g, true)
+			}
 			if do.all {
 				r.Router.ForgetUnused(r.Catalog.Current())
 			}

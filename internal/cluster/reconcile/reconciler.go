@@ -82,6 +82,7 @@ type Reconciler struct {
 	awaited        atomics.Map      // NodeIDs, see awaitPreferred
 	unsuited       atomic.Bool      // some groups stay here because of the builds, see suited
 	unhosted       atomics.Map      // GroupIDs whose type the program lacks, so that each is logged once
+	deleted        atomics.Map      // GroupIDs, see toDo.deleted
 }
 
 // New returns a reconciler that does nothing yet.
@@ -129,10 +130,23 @@ func (r *Reconciler) Leads(g ident.GroupID) bool {
 	return ok && info.Role == consensus.Leader
 }
 
-// Unhosted returns the groups that should have a member here, but whose type the program lacks.
+// Unhosted returns the groups that should have a member here, and have none. Either the program lacks their type, or a
+// recovered catalog may not know that they were removed.
 func (r *Reconciler) Unhosted() (groups []ident.GroupID) {
 	r.unhosted.Range(func(g, _ any) bool {
 		groups = append(groups, g.(ident.GroupID))
+		return true
+	})
+	c := r.Catalog.CurrentView()
+	if c == nil {
+		return groups
+	}
+	r.deleted.Range(func(id, _ any) bool {
+		if g, exists := c.GroupByID(id.(ident.GroupID)); exists && g.Unconfirmed {
+			groups = append(groups, g.ID)
+		} else {
+			r.deleted.Delete(id)
+		}
 		return true
 	})
 	return groups

@@ -84,6 +84,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return rpc.Handle(body, func(r reconcile.BatchRequest) (reconcile.BatchAnswer, error) {
 			return s.Reconciler.ServeBatch(ctx, from, r)
 		})
+	case rpc.OpRetired:
+		return s.Control.Retirements.Serve(body)
 	case rpc.OpGivenUp:
 		g, _, err := rpc.DecodeGroup(b) // the request has a node id in place of the group id
 		return s.Bootstrap.ServeGivenUp(ident.NodeID(g)), err

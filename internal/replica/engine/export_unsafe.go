@@ -69,18 +69,20 @@ func (h *Snapshots) OpenLog(ctx context.Context, g ident.GroupID) (applier.State
 // Fence fences this node's member like ExportUnsafe does, also if it leads: it is no longer part of the group until Unfence. If it is
 // fenced already, only the number may rise.
 func (h *Snapshots) Fence(g ident.GroupID, number uint64) error {
-	m, err := h.loader.onMember(g, func(m *member) {
-		if m.running() && m.core.Role() == consensus.Leader {
-			m.core.Resign()
-			m.changed()
-			m.failWaiting(m.notLeader())
-		}
-		m.setFence(max(m.fenced, number))
-	})
+	m, err := h.loader.onMember(g, func(m *member) { m.resignAndFence(number) })
 	if err != nil {
 		return err
 	}
 	return m.saveRecord()
+}
+
+func (m *member) resignAndFence(number uint64) {
+	if m.running() && m.core.Role() == consensus.Leader {
+		m.core.Resign()
+		m.changed()
+		m.failWaiting(m.notLeader())
+	}
+	m.setFence(max(m.fenced, number))
 }
 
 // fence fences this node's member. It returns the index of the last durable entry, since later ones were never acknowledged.
@@ -92,12 +94,12 @@ func (h *Snapshots) fence(ctx context.Context, g ident.GroupID, number uint64) (
 		switch {
 		case m.core.Role() == consensus.Leader:
 			return none, fmt.Errorf("group %q is led from here: %w", m.spec.Name, applier.ErrExportRefused)
-		case m.fenced > number:
+		case m.fenced > number && m.fenced != retiredFence:
 			return none, fmt.Errorf("group %q: another recovery began later: %w", m.spec.Name, applier.ErrExportRefused)
 		case m.core.Installing():
 			return none, fmt.Errorf("group %q: the member is installing a snapshot: %w", m.spec.Name, applier.ErrExportRefused)
 		}
-		m.setFence(number)
+		m.setFence(max(m.fenced, number))
 		fenced = m
 		return UnsafeExport{Leader: m.published().Leader, Index: m.core.Status().Durable}, nil
 	})
@@ -149,8 +151,13 @@ func (h *Snapshots) Unfence(g ident.GroupID, number uint64) error {
 
 func (m *member) saveRecord() error { return m.disk.SaveRecord(m.fence) }
 
-// fence is fenced for other goroutines than the event loop.
-func (m *member) fence() uint64 { return m.published().Fenced }
+// fence returns the fence that the member's record must have. Any goroutine may call it.
+func (m *member) fence() uint64 {
+	if number := m.published().Fenced; number != retiredFence {
+		return number
+	}
+	return 0
+}
 
 // export is Applier.ReplayLog up to s.Index.
 func (m *member) export(s UnsafeExport, skip []watchdog.Position, stuck applier.OnStuck) (UnsafeExport, io.ReadCloser, error) {

@@ -38,6 +38,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -86,6 +87,10 @@ type HostConfig struct {
 	Unreached func() (failed, lost []ident.NodeID)
 	// OnSynced is called when another node reports how far its log is synced, see wal.Log.Synced. It must not block.
 	OnSynced func(node ident.NodeID, boot, synced uint64)
+	// Retired has the groups that must never serve again. Its owner passes new ones to Snapshots.FenceRetired. It may be
+	// nil. OnOtherRetired is called when a node's heartbeat shows that it has another list, and must not block.
+	Retired        *retired.List
+	OnOtherRetired func(ident.NodeID)
 	// BeforeSubmit is called before each batch goes to the log. Its error counts as one of wal.Log.Submit. It must not block.
 	BeforeSubmit func() error
 	// Tick is the resolution of the groups' timeouts. Default 50 ms.

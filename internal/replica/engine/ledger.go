@@ -170,6 +170,15 @@ func (h *Reports) LedgerTotals() (t LedgerTotals) {
 // LifeOver is the life of a group that has ended for good.
 const LifeOver = math.MaxUint64
 
+// IsDormant reports whether this node's member has ended and lingers. Unlike Life, it also works while it is sealed.
+func (h *Calls) IsDormant(ctx context.Context, g ident.GroupID) (bool, error) {
+	m, err := h.loader.loaded(ctx, g)
+	if err != nil {
+		return false, err
+	}
+	return m.applier.Ledger().Dormant, nil
+}
+
 // Life returns the life of a group that is led here. It is 0 while the group is closed, as during a restore.
 func (h *Calls) Life(ctx context.Context, g ident.GroupID) (uint64, error) {
 	if info, here := h.directory.Info(g); here && info.Ended() {

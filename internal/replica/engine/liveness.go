@@ -37,9 +37,12 @@ func (h *Directory) LeavesToOthers(g ident.GroupID) bool {
 // Heartbeat receives another node's heartbeat.
 func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	beat, whole := liveness.ReadHeartbeat(payload)
-	beat.ReadAgreed(links.AfterReport(liveness.AboutLinks(payload)))
+	beat.ReadTail(links.AfterReport(liveness.AboutLinks(payload)))
 	if whole && h.config.OnSynced != nil {
 		h.config.OnSynced(from, boot, beat.Synced)
+	}
+	if beat.Retired != 0 && beat.Retired != h.config.Retired.Digest() && h.config.OnOtherRetired != nil {
+		h.config.OnOtherRetired(from)
 	}
 	h.clock.RaiseCut(beat.Cut)
 	wasDeaf := beat.Unheard && h.peers.Of(from).Deaf
@@ -117,7 +120,7 @@ func (h *Host) SendHeartbeats() {
 			heartbeat.Unheard = slices.Contains(round.Down, n)
 			heartbeat.Asks = !slices.Contains(round.Answered, n)
 			payload := h.Health.links.AppendReport(heartbeat.Encode(), n, now)
-			h.config.Transport.SendHeartbeat(n, heartbeat.AppendAgreed(payload))
+			h.config.Transport.SendHeartbeat(n, heartbeat.AppendTail(payload))
 		}
 	}
 	h.Maintenance.relieveDisk()
@@ -149,7 +152,7 @@ func (h *Host) heartbeat(wall int64, cause liveness.SlowCause, own liveness.Vita
 		Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(),
 		RefusesLoads: h.Health.RefusesLoads(h.node),
 		Rules:        h.config.Rules, Cut: h.Clock.Cut(), Cause: cause, Vitals: own, Stopping: h.Health.stopping.Load(),
-		NoTransfers: !h.Health.transfers.Load(),
+		NoTransfers: !h.Health.transfers.Load(), Retired: h.config.Retired.Digest(),
 	}
 }
 

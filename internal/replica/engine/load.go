@@ -106,6 +106,7 @@ func (m *member) begin(fresh bool, err error) {
 	} else {
 		m.adoptSettings()
 	}
+	m.fenceIfRetired()
 	if v := m.core.Configuration().Voters; len(v) == 1 && v[0].ID == m.core.ID() && m.fenced == 0 {
 		m.core.Campaign() // the only voter need not wait for a leader
 	}

@@ -170,6 +170,9 @@ func (h *Calls) offer(g ident.GroupID, p *queue.Proposal) {
 // leading returns this node's member of a group if its published Info says that it leads. So event loops get no calls
 // that a follower must refuse.
 func (h *Calls) leading(g ident.GroupID) (*member, error) {
+	if h.config.Retired.Has(g) {
+		return nil, noMember(g)
+	}
 	m := h.member(g)
 	if m == nil {
 		return nil, h.refusalOf(g)

@@ -82,6 +82,9 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 			continue
 		}
 		g := ident.GroupID(binary.LittleEndian.Uint64(b))
+		if h.config.Retired.Has(g) {
+			continue
+		}
 		i := h.loopOf(g).index // without a look at the member, which is not in the cache
 		if m := asMember(v.Member(g)); m != nil {
 			perLoop[i] = append(perLoop[i], inMessage{m, from, b[messageHeader:], memory})

@@ -237,6 +237,21 @@ func (h *Directory) Spec(g ident.GroupID) (Spec, bool) {
 	return Spec{}, false
 }
 
+// IsOpen reports whether this node's member has a state, and is not sealed. It loads no member.
+func (h *Calls) IsOpen(g ident.GroupID) (open bool, err error) {
+	m, u := h.find(g)
+	if u != nil {
+		return u.Index > 0 && u.Common.Sealed == 0, nil
+	}
+	if m != nil {
+		err = m.applier.Read(func(s *rsm.State) error {
+			open = s.Ready() && s.Index > 0 && s.Sealed == 0
+			return nil
+		})
+	}
+	return open, err
+}
+
 // Applied returns the last index that this node's member has applied, and the group's time there, 0 if it is not in memory.
 func (h *Calls) Applied(g ident.GroupID) (index uint64, time int64, err error) {
 	m, u := h.find(g)

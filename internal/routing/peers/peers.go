@@ -113,6 +113,16 @@ func (p *Peers) Active() []ident.NodeID {
 	return out
 }
 
+// Heard returns the other nodes of the fleet that gossip hears, also those that only call groups.
+func (p *Peers) Heard() (nodes []ident.NodeID) {
+	for _, m := range p.Gossip.Members() {
+		if m.Alive && m.Node != p.Self && m.Fleet != 0 {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}
+
 // Addr returns the address at which a node accepts connections. The address from gossip is newer, so the one in the
 // catalog is used only if gossip has none.
 func (p *Peers) Addr(id ident.NodeID) (string, bool) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
@@ -32,6 +33,9 @@ func hasArchive(c *catalog.Machine, name string) bool {
 
 // ServeLocate answers a node without a copy of the catalog that asks for the group of a name.
 func (r *Router) ServeLocate(ctx context.Context, request LocateRequest) (LocateReply, error) {
+	if request.Name != catalog.GroupName && r.hasFormerView() {
+		return LocateReply{}, fmt.Errorf("node %s has no copy of the recovered catalog yet: %w", r.Name, rpc.ErrNotActive)
+	}
 	locate := r.LocateHere
 	if request.Now {
 		locate = r.LocateNow

@@ -14,7 +14,8 @@ func (r *Router) cachedRoute(name string) (cache.Route, bool) {
 	if !ok || route.Group.IsCatalog() {
 		return route, ok
 	}
-	if route.Leader != 0 && route.Leader != r.ID && r.hasDeparted(route.Leader) || r.mayBeRenamed(name, route.Group) {
+	departed := route.Leader != 0 && route.Leader != r.ID && r.hasDeparted(route.Leader)
+	if departed || r.Retired.Has(route.Group) || r.mayBeRenamed(name, route.Group) {
 		r.Table.Drop(name, route)
 		return cache.Route{}, false
 	}
@@ -31,10 +32,17 @@ func (r *Router) mayBeRenamed(name string, id ident.GroupID) bool {
 	if v == nil {
 		return false
 	}
+	if v.ID() != r.Catalog.Group() {
+		return true
+	}
 	if g, known := v.GroupByID(id); known {
 		return g.Name != name
 	}
-	return !v.OnlyHead() && id < v.NextGroup() && v.MayExist(id) // it waits for its adoption
+	if v.OnlyHead() {
+		_, here := r.Directory.Info(id)
+		return here && !v.Told(r.ID)
+	}
+	return id < v.NextGroup() && v.MayExist(id) // it waits for its adoption
 }
 
 // hasDeparted reports whether a node has left the fleet or was declared dead. A wrong answer only costs a lookup of the

@@ -124,7 +124,7 @@ func (r *Router) askAllNodes(ctx context.Context) error {
 	rpc.AskAll(ctx, r.Client, nodes, request, searchTimeout, func(from ident.NodeID, found Found, _ error) {
 		for _, g := range found.Groups {
 			reply := replies[g.Name]
-			if reply != nil && r.believes(from, g) {
+			if reply != nil && !r.Retired.Has(g.Group) && r.believes(from, g) {
 				reply.add(from, g.Route)
 			}
 		}
@@ -176,13 +176,20 @@ func (r *Router) ServeFind(names []string) (found Found) {
 			found.Newest = max(found.Newest, slices.Max(ids))
 		}
 	}
+	if r.hasFormerView() {
+		return found
+	}
+	if !v.Told(r.ID) { // the catalog may give these replicas other names when it adopts them
+		unrecorded = nil
+	}
 	for _, name := range names[:min(len(names), maxLookups)] {
 		ids := unrecorded[name]
 		if g, ok := v.Group(name); ok {
 			ids = []ident.GroupID{g.ID}
 		}
 		for _, id := range ids {
-			if info, here := r.Directory.Info(id); here && info.Sealed == 0 && info.Fenced == 0 {
+			info, here := r.Directory.Info(id)
+			if here && info.Sealed == 0 && info.Fenced == 0 && !r.Retired.Has(id) {
 				route := cache.Route{Group: id, Type: info.Type, Leader: info.Leader, Term: info.Term}
 				found.Groups = append(found.Groups, FoundGroup{name, route})
 			}

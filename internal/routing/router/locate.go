@@ -15,8 +15,33 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
+// errRetired says that a record is out of date, or that a recovered catalog lacks the end of its group.
+var errRetired = fmt.Errorf("the group was replaced or removed, and no successor is known (see fleetctl doctor): %w",
+	rpc.ErrNobodyToAsk)
+
 // Locate finds the group of a name: in this node's catalog, or through another node.
 func (r *Router) Locate(ctx context.Context, name string) (LocateReply, error) {
+	if name == catalog.GroupName || !r.hasFormerView() {
+		reply, err := r.locateByView(ctx, name)
+		if !errors.Is(err, errRetired) {
+			return reply, err
+		}
+	}
+	reply, unavailable := r.locateAway(ctx, LocateRequest{Name: name})
+	if Retriable(unavailable) {
+		return r.findAmongAll(ctx, name, unavailable)
+	}
+	return reply, unavailable
+}
+
+// hasFormerView reports whether this node knows of a recovered catalog, and still has its view of the one before. Any
+// name in that view may belong to another group by now.
+func (r *Router) hasFormerView() bool {
+	v := r.Catalog.View()
+	return v != nil && v.ID() != r.Catalog.Group()
+}
+
+func (r *Router) locateByView(ctx context.Context, name string) (LocateReply, error) {
 	if r.Catalog.Load() != nil {
 		return r.LocateHere(ctx, name)
 	}
@@ -95,6 +120,9 @@ func (r *Router) locateAway(ctx context.Context, request LocateRequest) (LocateR
 		reply, err := rpc.Decoded[LocateReply](r.AskHolder(ctx, id, rpc.EncodeRequest(rpc.OpLocate, request), rpc.AskTimeout))
 		if err == nil && reply.Type == "" && reply.Archived {
 			return LocateReply{}, archivedError{request.Name}
+		}
+		if err == nil && r.Retired.Has(reply.Group) {
+			err = errRetired
 		}
 		if err == nil {
 			return reply, nil
@@ -179,6 +207,9 @@ func (r *Router) replyFor(g *catalog.Group) (LocateReply, error) {
 
 // reply describes a group with members on the given nodes.
 func (r *Router) reply(name string, id ident.GroupID, typeName string, nodes []ident.NodeID) (LocateReply, error) {
+	if r.Retired.Has(id) {
+		return LocateReply{}, fmt.Errorf("group %q: %w", name, errRetired)
+	}
 	reply := LocateReply{Group: id, Type: typeName}
 	for _, node := range nodes {
 		if r.Peers.Hears(node) && !slices.Contains(reply.Members, node) {

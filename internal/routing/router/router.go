@@ -32,6 +32,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
@@ -67,6 +68,7 @@ type Router struct {
 	Timeout   time.Duration  // of calls whose context has no deadline
 	Tracer    tracing.Tracer // nil: calls are not traced
 	Table     *cache.Table
+	Retired   *retired.List // no route leads to these groups
 	// Histories has the policies that this build declares, by type.
 	Histories map[string]history.Policy
 	Build     *appversion.Build // of this node
@@ -222,12 +224,12 @@ func (r *Router) locateRoute(ctx context.Context, name string, avoid *backoff) (
 // guess finds the route for the first attempt of a call in what this node has in memory, and adds it to the table. Without a member here, it
 // leads to the preferred leader, and has no term. If that is wrong, the answer corrects the table.
 func (r *Router) guess(name string, avoid *backoff) (cache.Route, bool) {
-	c := r.Catalog.View()
+	c := r.Catalog.CurrentView()
 	if c == nil || !avoid.first() || name == catalog.GroupName {
 		return cache.Route{}, false
 	}
 	g, ok := c.Group(name)
-	if !ok {
+	if !ok || r.Retired.Has(g.ID) {
 		return cache.Route{}, false
 	}
 	route := cache.Route{Group: g.ID, Type: g.Type, Leader: g.Preferred}

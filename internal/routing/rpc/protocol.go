@@ -106,6 +106,7 @@ const (
 	OpReceipts                            // see receipt.Append
 	OpRoutePage                           // router.PageRequest: the routes that a client reads ahead
 	OpRefuseRelease6                      // as OpRefuse, for processes that release 7 still accepts
+	OpRetired                             // control.retiredRequest: groups that must never serve again
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -70,6 +70,7 @@ var commandTypes = [...]reflect.Type{
 	36: reflect.TypeFor[*addAtHome](),
 	37: reflect.TypeFor[*beginAtHome](),
 	38: reflect.TypeFor[*SetRole](),
+	39: reflect.TypeFor[*ClaimName](),
 }
 
 // Encode returns the bytes to propose. It refuses a command beyond the limits with

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -93,8 +94,8 @@ func (r *RecoverCatalog) apply(m *Machine, at moment) (func(*coder), error) {
 }
 
 // AdoptGroup adds a group that a node hosts and that the catalog does not know, because the command that added it was lost when the
-// catalog was recovered. The members and the rest come from the node. If the name belongs to another group by now, the group gets
-// another name, which begins with its own. But it takes the place of a group that nobody has used: it is that group, and has begun.
+// catalog was recovered. The members and the rest come from the node. If another group has the name, the earlier of
+// the two becomes NAME.ID. But the group takes the place of one that nobody has used: it is that group, and has begun.
 //
 // The fleet can then have more than MaxGroups: the group exists, and may have acknowledged commands. No other is added until it has fewer.
 //
@@ -140,18 +141,13 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		return nothing, nil
 	}
 	m.dropUnused(a.Name) // this is that group, which somebody has used since
+	if other, taken := m.groupNamed(a.Name); taken && a.supersedes(other, m, at) {
+		m.giveUpName(other)
+	}
 	if a.Ended {
 		m.enterEnded(&Ended{ID: a.Group, Name: a.Name, Type: a.Type, Nodes: nodesOf(byNode(a.Members)), Since: at.time, Effects: true})
 		m.ring.ended(m.endedByID[a.Group])
 		return nothing, nil
-	}
-	// If the same catalog has given the name to both groups, the earlier one had lost it. Otherwise the later group gets
-	// the name only while the table is being rebuilt.
-	other, taken := m.groupNamed(a.Name)
-	if taken && other.ID < a.Group && (!a.Loaded && other.ID.SameCatalog(a.Group) || m.collecting()) {
-		next := other.copy()
-		next.Name = m.freeName(other.Name, other.ID)
-		m.putGroup(next)
 	}
 	name := m.freeName(a.Name, a.Group)
 	inGroup := m.origin.id.Generation()
@@ -167,6 +163,19 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		m.releaseAll(at)
 	}
 	return nothing, nil
+}
+
+// supersedes reports whether the group is a later life of a name that another group has.
+func (a *AdoptGroup) supersedes(other *Group, m *Machine, at moment) bool {
+	switch {
+	case other.ID > a.Group:
+		return false
+	case !feature.NewestLives.In(feature.Version(at.rules)):
+		return !a.Ended && (!a.Loaded && other.ID.SameCatalog(a.Group) || m.collecting())
+	case a.Ended:
+		return other.Unconfirmed // a group that serves does not give way to one that has ended
+	}
+	return !a.Loaded // which may never have had the name, see ClaimName
 }
 
 // FinishAdoption says that a node has told a recovered catalog of all groups that it hosts, see Machine.Told. It must follow the last

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -227,6 +228,7 @@ func TestHazard431_ARecoveryFromAHeadReleasesNoReplica(t *testing.T) {
 func TestALateNodeTakesNoNameAfterARecoveryFromAHead(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		f := newFixture(t, 3)
+		f.rules = feature.Release7 // later versions wait for a ClaimName
 		serving, restored := adopt(f.add("g", 1, 2, 3)), adopt(f.add("other", 1, 2, 3))
 		restored.Name, restored.Loaded = "g", true
 		var head bytes.Buffer

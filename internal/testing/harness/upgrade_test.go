@@ -20,14 +20,14 @@ var todaysRules, nextRules = strconv.Itoa(feature.Newest), strconv.Itoa(feature.
 // nextRelease turns the source into that of an imagined next release: pairs of old and new text by file. It speaks another version of the
 // protocol, in which a handshake is longer, and its groups have newer rules, under which the command "add" does more.
 var nextRelease = map[string][]string{
-	"internal/transport/wire/config.go": {"ProtocolMax = 3", "ProtocolMax = 4"},
+	"internal/transport/wire/config.go": {"ProtocolMax = 4", "ProtocolMax = 5"},
 	"internal/transport/wire/dial.go": {
 		"err = t.refusedBy(w.node, addr, p, h.wanted != 0)\n	}\n",
 		"err = t.refusedBy(w.node, addr, p, h.wanted != 0)\n	}\n" +
-			"	if err == nil && w.protocol == 4 {\n		_, err = conn.Write([]byte{3})\n	}\n",
-		"return h, errors.Join(err, writeErr)\n	}\n	return h, conn",
-		"return h, errors.Join(err, writeErr)\n	}\n	if w.protocol == 4 {\n" +
-			"		if _, err := conn.Read(make([]byte, 1)); err != nil {\n			return h, err\n		}\n	}\n	return h, conn",
+			"	if err == nil && w.protocol == 5 {\n		_, err = conn.Write([]byte{3})\n	}\n",
+		"return h, errors.Join(err, writeErr)\n	}\n	if p.reason",
+		"return h, errors.Join(err, writeErr)\n	}\n	if w.protocol == 5 {\n" +
+			"		if _, err := conn.Read(make([]byte, 1)); err != nil {\n			return h, err\n		}\n	}\n	if p.reason",
 	},
 	"internal/base/feature/feature.go": {"\tNewest = ", "\tNewest = 1 + "},
 	"internal/daemon/builtin/counter.go": {

@@ -335,7 +335,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "group-that-the-recovered-catalog-lacks-is-deleted", Hazard: 64, File: "internal/cluster/reconcile/difference.go", Level: ByTest,
-		Old: "if !exists && mayExist {", New: "if mayExist && false {",
+		Old: "if !exists && mayExist && (", New: "if false && mayExist && (",
 		Why:      "few seeds of fleetsim recover the catalog at the right moment: TestHazard64_65_CatalogsAreRecovered has its own",
 		CaughtBy: "./internal/cluster/reconcile -run ^TestHazard64_",
 	},

@@ -41,6 +41,11 @@ func (l *catalogModel) groupDecided(id ident.GroupID) {
 		return
 	case was == nil && g.Unconfirmed:
 		f.adoptedGroup(g)
+	case was != nil && was.Name != g.Name: // the name has passed to its newest life
+		if n := f.nameOf(was.Name); n != nil && n.group == id {
+			n.group = 0
+		}
+		f.adoptedGroup(g)
 	case was != nil && was.Unconfirmed && !g.Unconfirmed:
 		f.confirmed(g)
 	case was == nil && id <= l.before.highest:

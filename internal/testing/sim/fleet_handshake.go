@@ -91,12 +91,19 @@ func (t *fleetWire) shake(peer *machine, with *fleetWire) error {
 	refused := own.Judge(ctx, claim)
 	claim = t.claim(theirs)
 	var verdict error
+	var retiredThere []byte
+	retiredHere := t.config.Retired.Bytes()
 	if !t.visit(peer, func() {
 		ctx, cancel := scheduler.WithTimeout(context.Background(), with.n.process, mostHandshake)
 		defer cancel()
 		verdict = other.Judge(ctx, claim)
 		switch {
 		case refused == nil && verdict == nil:
+			// The real acceptor sends its list first, and uses the connection only after it has the dialer's.
+			retiredThere = with.config.Retired.Bytes()
+			if verdict = with.config.Retired.Merge(retiredHere); verdict != nil {
+				return
+			}
 			with.taken[t.n.id] = t
 			peer.took(t.n.id, claim.Start.Number)
 		case verdict == nil && errors.Is(refused, wire.ErrIdentity):
@@ -111,7 +118,10 @@ func (t *fleetWire) shake(peer *machine, with *fleetWire) error {
 	if errors.Is(verdict, wire.ErrIdentity) {
 		own.Refused(peer.node.id, verdict.Error())
 	}
-	return verdict
+	if verdict != nil {
+		return verdict
+	}
+	return t.config.Retired.Merge(retiredThere)
 }
 
 // claim is what a process says of itself to one that recalls r.

@@ -46,7 +46,7 @@ func (c Class) LogValue() slog.Value { return slog.StringValue(c.String()) }
 // handshake, so that the Gate can tell which release they run, and that they are not lost.
 const (
 	ProtocolMin = 2
-	ProtocolMax = 3
+	ProtocolMax = 4
 )
 
 // Config configures a Transport. Node, Boot, Listener, Resolve and Handler are required.
@@ -62,6 +62,9 @@ type Config struct {
 
 	// Starts detects processes with a copied identity. Nil accepts all.
 	Starts Starts
+
+	// Retired is merged with the other side's list in each handshake. Nil is an empty list.
+	Retired Retired
 
 	// Gate refuses processes by their heartbeats. Nil accepts all.
 	Gate Gate
@@ -191,6 +194,9 @@ func (c *Config) withDefaults() {
 	}
 	if c.Starts == nil {
 		c.Starts = noStarts{}
+	}
+	if c.Retired == nil {
+		c.Retired = noneRetired{}
 	}
 	if c.Gate == nil {
 		c.Gate = openGate{}

@@ -25,6 +25,7 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 	if h.fleet == 0 && !oneOff {
 		return nil, welcome{}, fmt.Errorf("%w: this node is in no fleet yet", ErrWrongFleet)
 	}
+	unlimited := ctx
 	ctx, cancel := context.WithTimeoutCause(ctx, t.cfg.dialTimeout, errDialTimeout)
 	defer cancel()
 	raw, err := t.cfg.Dial(ctx, addr)
@@ -37,7 +38,7 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 	if t.cfg.TLS != nil {
 		conn = tls.Client(conn, t.clientTLS(addr))
 	}
-	w, err := t.greet(ctx, conn, h, recall, addr)
+	w, differs, err := t.greet(ctx, conn, h, recall, addr)
 	if err == nil && !unhook() {
 		err = ctx.Err()
 	}
@@ -48,6 +49,12 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 			err = context.Cause(ctx)
 		}
 		return nil, welcome{}, naming(addr, err)
+	}
+	if differs {
+		if err := t.exchangeRetired(unlimited, conn, false); err != nil {
+			conn.Close()
+			return nil, welcome{}, naming(addr, err)
+		}
 	}
 	return conn, w, nil
 }
@@ -60,19 +67,23 @@ func naming(addr string, err error) error {
 	return fmt.Errorf("connect to %s: %w", addr, err)
 }
 
-// greet is the dialer's half of the handshake. The caller bounds its time.
-func (t *Transport) greet(ctx context.Context, conn net.Conn, h hello, recall Recall, addr string) (welcome, error) {
+// greet is the dialer's half of the handshake. The caller bounds its time. differs says that the two sides have
+// different lists of retired groups.
+func (t *Transport) greet(
+	ctx context.Context, conn net.Conn, h hello, recall Recall, addr string,
+) (w welcome, differs bool, err error) {
 	if _, err := conn.Write(h.append(make([]byte, 0, helloBytes))); err != nil {
-		return welcome{}, err
+		return welcome{}, false, err
 	}
-	w, err := readWelcome(conn)
+	w, err = readWelcome(conn)
 	if err != nil {
-		return welcome{}, err
+		return welcome{}, false, err
 	}
 	if err := w.check(h, addr); err != nil {
-		return w, err
+		return w, false, err
 	}
-	var p proof
+	digest := t.retiredDigest(h, w.protocol)
+	p := proof{reason: digest}
 	err = t.checkCertificate(conn, w.card)
 	if err == nil && h.wanted != 0 { // for an unknown node there is no Recall to compare with
 		err = t.judge(ctx, h.card, w.card, w.state, recall, addr)
@@ -88,12 +99,12 @@ func (t *Transport) greet(ctx context.Context, conn net.Conn, h hello, recall Re
 		p.state = t.state(w.recalls)
 	}
 	if _, writeErr := conn.Write(p.append(nil)); err != nil || writeErr != nil {
-		return w, errors.Join(err, writeErr)
+		return w, false, errors.Join(err, writeErr)
 	}
 	if p, err = readProof(conn); err == nil && p.refusal != 0 {
 		err = t.refusedBy(w.node, addr, p, h.wanted != 0)
 	}
-	return w, err
+	return w, p.reason != digest, err
 }
 
 // judge calls Config.Starts for the process on the other side, if both belong to the same fleet.
@@ -154,13 +165,16 @@ func (t *Transport) answer(conn net.Conn) (hello, error) {
 	if p.refusal != 0 {
 		return h, t.refusedBy(h.node, addr, p, err == nil && !h.oneOff)
 	}
-	var verdict proof
+	verdict := proof{reason: t.retiredDigest(h, w.protocol)}
 	if err != nil {
 		verdict = refusalFor(err)
 		err = &RefusedError{Node: h.node, Addr: addr, Text: verdict.reason, kind: verdict.refusal.sentinel()}
 	}
 	if _, writeErr := conn.Write(verdict.append(nil)); err != nil || writeErr != nil {
 		return h, errors.Join(err, writeErr)
+	}
+	if p.reason != verdict.reason && !h.oneOff {
+		return h, t.exchangeRetired(t.ctx, conn, true)
 	}
 	return h, conn.SetDeadline(time.Time{})
 }

@@ -285,7 +285,8 @@ func readReason(r io.Reader, b []byte, length, sum int) ([]byte, error) {
 }
 
 // proof ends the handshake. The dialer sends its proof first, then the other side. The state in
-// the second one is empty, because the welcome contained it.
+// the second one is empty, because the welcome contained it. A proof without a refusal has no reason, and
+// may have a digest in its place, see retiredDigest.
 //
 //	0        1       2               4    8      48
 //	+--------+-------+---------------+-----+------+--------+

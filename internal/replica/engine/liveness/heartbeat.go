@@ -4,10 +4,10 @@ import "encoding/binary"
 
 // A Heartbeat is what a node tells each peer, however many quiet and sleeping groups they share:
 //
-//	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals [flags(1) [links [agreed(8)]]]]]
+//	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals [flags(1) [links [agreed(8) [retired(8)]]]]]]
 //
 // Release 2 sends no cut, and release 3 no vitals. Package links has its own part, which releases up to 5 leave out.
-// Releases up to 6 ignore Stopping, Stopped, Asks, NoTransfers and Agreed.
+// Releases up to 6 ignore Stopping, Stopped, Asks, NoTransfers and Agreed, and release 7 ignores Retired.
 type Heartbeat struct {
 	Clock        int64  // ns since 1970
 	Agreed       int64  // likewise, the result of Clock.Confirmed; 0 if it is left out
@@ -23,6 +23,7 @@ type Heartbeat struct {
 	NoTransfers  bool   // none of its groups waits for a transfer to its preferred leader
 	Rules        uint8  // the newest rules that its program knows
 	Cut          uint64 // the newest backup that it has heard of
+	Retired      uint64 // the digest of its list of retired groups; 0 if that is empty
 	Cause        SlowCause
 	Vitals       Vitals
 
@@ -43,18 +44,24 @@ func (h Heartbeat) Encode() []byte {
 		bit(h.Stopping)<<4|bit(h.Stopped)<<5|bit(h.Asks)<<6|bit(h.NoTransfers)<<7)
 }
 
-// AppendAgreed appends what follows the part about links.
-func (h *Heartbeat) AppendAgreed(b []byte) []byte {
-	if h.Agreed == 0 {
-		return b
+// AppendTail appends what follows the part about links.
+func (h *Heartbeat) AppendTail(b []byte) []byte {
+	if h.Agreed != 0 || h.Retired != 0 {
+		b = binary.LittleEndian.AppendUint64(b, uint64(h.Agreed))
 	}
-	return binary.LittleEndian.AppendUint64(b, uint64(h.Agreed))
+	if h.Retired != 0 {
+		b = binary.LittleEndian.AppendUint64(b, h.Retired)
+	}
+	return b
 }
 
-// ReadAgreed reads what follows the part about links.
-func (h *Heartbeat) ReadAgreed(b []byte) {
+// ReadTail reads what follows the part about links.
+func (h *Heartbeat) ReadTail(b []byte) {
 	if len(b) >= 8 {
 		h.Agreed = int64(binary.LittleEndian.Uint64(b))
+	}
+	if len(b) >= 16 {
+		h.Retired = binary.LittleEndian.Uint64(b[8:])
 	}
 }
 
