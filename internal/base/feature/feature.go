@@ -158,4 +158,6 @@ const (
 const (
 	// A recovered catalog gives a name to its newest group, also if that was restored or recovered.
 	NewestLives Feature = Release8
+	// The entry that adopts or renames a group retires the layouts of its type's global indexes.
+	AdoptedRows Feature = Release8
 )

@@ -56,7 +56,8 @@ func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globali
 		if !v.Again && len(rivals) == 0 && len(c.Relied) > 0 {
 			rivals = s.confirmRelied(ctx, c, v)
 		}
-		if len(rivals) > 0 && !v.Again && waits < maxWaits && outranks(c, granted, rivals) && s.awaitRivals(ctx, rivals) {
+		mayWait := len(rivals) > 0 && !v.Again && waits < maxWaits && s.outranks(c, granted, rivals)
+		if mayWait && s.awaitRivals(ctx, rivals) {
 			continue
 		}
 		for _, r := range rivals {
@@ -79,8 +80,8 @@ func (s *Service) confirm(ctx context.Context, c *globalindex.Claims, v *globali
 // outranks reports whether an evaluation may keep its claims while it waits for rivals. It waits only for the
 // evaluations of later names, so there is no cycle, and the first name wins. One that has got none of several keys
 // would only delay the winner.
-func outranks(c *globalindex.Claims, granted int, rivals []rival) bool {
-	yields := func(r rival) bool { return r.isLocked() || r.entry.Place.Object <= c.Object }
+func (s *Service) outranks(c *globalindex.Claims, granted int, rivals []rival) bool {
+	yields := func(r rival) bool { return r.isLocked() || r.entry.Place.Object <= s.claimant(c) }
 	return (granted > 0 || len(c.Keys) <= 1) && !slices.ContainsFunc(rivals, yields)
 }
 
@@ -230,7 +231,7 @@ func (r *round) entries() []globalindex.Entry {
 func (r *round) entriesWhere(moves bool) (entries []globalindex.Entry) {
 	for _, c := range r.claims {
 		if r.refused[c.Key.Key] == nil && c.Moves == moves {
-			place := globalindex.Place{Key: []byte(c.Key.Key), Object: r.of.Object}
+			place := globalindex.Place{Key: []byte(c.Key.Key), Object: r.claimant(r.of)}
 			entries = append(entries, globalindex.Entry{Place: place, Stamp: r.of.Stamp, Life: r.of.Life})
 		}
 	}
@@ -339,7 +340,8 @@ func (r *round) rivalsOf(
 	} else {
 		var found shard.Entries
 		found, err = r.scan(ctx, t, n, shard.Range{Keys: keysOf(c.Claim)})
-		rivals = slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return e.Place.Object == r.of.Object })
+		own := r.claimant(r.of)
+		rivals = slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return e.Place.Object == own })
 	}
 	if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
 		r.outages.note(r.Exec, name, func(ctx context.Context) error {

@@ -71,7 +71,7 @@ func (s *Service) confirmFacts(ctx context.Context, r *globalindex.Read) (*globa
 func (s *Service) confirmRelied(ctx context.Context, c *globalindex.Claims, verdicts *globalindex.Verdicts) []rival {
 	ctx, cancel := s.Exec.WithTimeout(ctx, claimTime)
 	defer cancel()
-	v := &survey{Service: s, facts: new(globalindex.Facts), except: c.Object}
+	v := &survey{Service: s, facts: new(globalindex.Facts), except: s.claimant(c)}
 	added := make(map[globalindex.Key]bool)
 	for _, claim := range c.Relied {
 		if !added[claim.Key] {

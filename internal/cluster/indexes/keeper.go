@@ -182,7 +182,7 @@ func (k *keeper) advance(ctx context.Context, c *catalog.Machine, x *globalindex
 	}
 	k.noteChanges(c)
 	if next := retireLost(c, x); next != x {
-		k.event("index_lost", x, "a shard was removed, recovered or restored, so the index is built again")
+		k.event("index_lost", x, "the catalog or a shard was lost, or a group was adopted, so the index is built again")
 		return true, k.record(ctx, x, next)
 	}
 	if l := x.At(globalindex.Retired); l != nil {

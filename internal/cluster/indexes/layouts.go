@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -68,7 +69,7 @@ func (k *keeper) addLayout(ctx context.Context, c *catalog.Machine, old, next *g
 func retireLost(c catalog.View, x *globalindex.Index) *globalindex.Index {
 	next := x
 	for i, t := range targets(x) {
-		lost := x.Catalog != c.ID()
+		lost := x.Catalog != c.ID() || c.Outdated(x, t.layout)
 		for n := 0; n < t.layout.Shards && !lost; n++ {
 			g, exists := c.Group(t.shardName(n))
 			lost = !exists || g.ID >= t.layout.Below
@@ -141,7 +142,7 @@ func (k *keeper) noteWaits(ctx context.Context, t target, failure error) error {
 	var waits string
 	if failure != nil {
 		quoted := strconv.QuoteToASCII(quote.Shorten(failure.Error(), 300))
-		waits = quoted[1 : len(quoted)-1]
+		waits = strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
 	}
 	return errors.Join(failure, k.change(ctx, t, func(_ *globalindex.Index, l *globalindex.Layout) { l.Waits = waits }))
 }

@@ -50,7 +50,7 @@ func (s *Service) SendEntries(ctx context.Context, of effects.Names, arg []byte)
 		return ctx.Err()
 	}
 	for {
-		if more, err := s.send(ctx, name{of.Type, ""}, of.Group, asEffect); err != nil || !more {
+		if more, err := s.send(ctx, name{of.Type, ""}, s.nameOf(of.ID, of.Group), asEffect); err != nil || !more {
 			return err
 		}
 	}
@@ -86,7 +86,10 @@ func (s *Service) send(ctx context.Context, to name, object string, as sender) (
 	if err != nil {
 		return false, err
 	}
+	object = s.nameOf(b.Group, object)
 	for i := range b.Changes {
+		setObject(b.Changes[i].Add, object)
+		setObject(b.Changes[i].Remove, object)
 		if x := live(records, typeName, b.Changes[i].Shape); x != nil {
 			if err := s.publish(ctx, x, &b.Changes[i]); err != nil {
 				return false, fmt.Errorf("global index %q: %w", x.Name, err)
@@ -103,6 +106,12 @@ func (s *Service) send(ctx context.Context, to name, object string, as sender) (
 	}
 	b.Done.Visit, b.Done.For = as != asEffect && more, to.index
 	return more, errors.Join(failure, s.step(ctx, object, b.Group, &b.Done))
+}
+
+func setObject(entries []globalindex.Entry, object string) {
+	for i := range entries {
+		entries[i].Place.Object = object
+	}
 }
 
 func (s *Service) step(ctx context.Context, object string, g ident.GroupID, step *globalindex.Step) error {

@@ -60,6 +60,11 @@ func (s *Service) audit(ctx context.Context, typeName, object string, q globalin
 			return a, err
 		}
 		if a, err = globalindex.AuditedFormat.Borrow(answer); err != nil || !a.Behind {
+			for _, places := range [][]globalindex.Place{a.Places, a.Wrong} {
+				for i := range places {
+					places[i].Object = object // see nameOf
+				}
+			}
 			return a, err
 		}
 		if err := cmp.Or(s.sendAll(ctx, name{typeName, q.Shape.Name}, []string{object}, asVisitor), s.Router.Backoff(ctx, round, nil)); err != nil {

@@ -28,7 +28,7 @@ func (n *ClaimName) check() error {
 	return cmp.Or(checkID("group", n.Group), checkName("name", n.Name))
 }
 
-func (n *ClaimName) apply(m *Machine, _ moment) (func(*coder), error) {
+func (n *ClaimName) apply(m *Machine, at moment) (func(*coder), error) {
 	g, known := m.groupWithID(n.Group)
 	if !known || !g.MayLackState || g.Phase != Serving || m.unused.Has(n.Name) {
 		return nothing, nil
@@ -36,17 +36,19 @@ func (n *ClaimName) apply(m *Machine, _ moment) (func(*coder), error) {
 	if other, taken := m.groupNamed(n.Name); taken && other.ID >= g.ID {
 		return nothing, nil
 	} else if taken {
-		m.giveUpName(other)
+		m.giveUpName(other, at)
 	}
 	next := g.copy()
 	next.Name = n.Name
 	m.putGroup(next)
+	m.outdateIndexes(g.Type, at)
 	return nothing, nil
 }
 
 // giveUpName renames a group whose name belongs to a later one.
-func (m *Machine) giveUpName(g *Group) {
+func (m *Machine) giveUpName(g *Group, at moment) {
 	next := g.copy()
 	next.Name = m.freeName(g.Name, g.ID)
 	m.putGroup(next)
+	m.outdateIndexes(g.Type, at)
 }

@@ -142,7 +142,7 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	m.dropUnused(a.Name) // this is that group, which somebody has used since
 	if other, taken := m.groupNamed(a.Name); taken && a.supersedes(other, m, at) {
-		m.giveUpName(other)
+		m.giveUpName(other, at)
 	}
 	if a.Ended {
 		m.enterEnded(&Ended{ID: a.Group, Name: a.Name, Type: a.Type, Nodes: nodesOf(byNode(a.Members)), Since: at.time, Effects: true})
@@ -159,6 +159,7 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		Rare:       &Rare{Loaded: a.Loaded, MayLackState: a.Loaded, PhaseEpoch: inGroup, PhaseSince: at.time, Unconfirmed: true},
 	}
 	m.putGroup(g)
+	m.outdateIndexes(g.Type, at)
 	if m.histories[g.Type] != nil {
 		m.releaseAll(at)
 	}

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"math"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
@@ -35,6 +37,40 @@ func (s *SwapSetting) apply(m *Machine, at moment) (func(*coder), error) {
 		return nil, refuse(ErrPhaseMoved, "setting %s was changed meanwhile", s.Key)
 	}
 	return s.set().apply(m, at)
+}
+
+// outdateIndexes retires the layouts of a type's indexes, because they lack the rows of a group that has just been
+// adopted or renamed. The keeper then builds new ones.
+//
+// Before feature.AdoptedRows the command must leave the records as they are, so the copy only makes a note for the
+// keeper, see Outdated.
+func (m *Machine) outdateIndexes(typeName string, at moment) {
+	for _, x := range globalindex.ReadRecords(m.id(), m.settings).All {
+		if x.Type != typeName {
+			continue
+		}
+		for i := range x.Layouts {
+			l := &x.Layouts[i]
+			if l.Stage == globalindex.Retired {
+				continue
+			}
+			l.Stage = globalindex.Retired
+			if feature.AdoptedRows.In(feature.Version(at.rules)) {
+				m.settings = maps.Clone(m.settings)
+				m.settings[globalindex.SettingKey(x.Type, x.Name)] = x.Setting()
+			} else if name := x.ShardName(l, 0); !slices.Contains(m.outdated, name) {
+				m.outdated = append(m.outdated, name)
+			}
+		}
+	}
+}
+
+// Outdated reports whether this copy has seen a group adopted or renamed that a layout may lack, although its record
+// does not say so. A copy that has got the change with a snapshot cannot know.
+func (m *Machine) Outdated(x *globalindex.Index, l *globalindex.Layout) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return len(m.outdated) > 0 && slices.Contains(m.outdated, x.ShardName(l, 0))
 }
 
 // An indexView has the global indexes of one state of a copy, so that leaders can read them without its lock.

@@ -29,6 +29,8 @@ type Machine struct {
 	ring    ring
 	changed chan struct{} // closed at the next change; nil while nobody waits
 	untold  bool          // there are changes that AppliedUpTo must announce
+
+	outdated []string // layouts, by the names of their first shards; not replicated, see Outdated
 }
 
 // tables are what a snapshot replaces.

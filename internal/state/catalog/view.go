@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 )
 
@@ -58,6 +59,7 @@ type View interface {
 	Ended(ident.GroupID) (*Ended, bool)
 	EachOn(ident.NodeID) iter.Seq[*Group]
 	MayExist(ident.GroupID) bool
+	Outdated(*globalindex.Index, *globalindex.Layout) bool
 	NumGroups() int
 	NumHosted(ident.NodeID) int
 	Changes(since uint64) (groups []ident.GroupID, nodes []ident.NodeID, index uint64, complete bool)

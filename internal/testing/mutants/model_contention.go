@@ -30,7 +30,7 @@ var contentionMutants = []Mutant{
 	foundUnderContention("lookup-misses-a-moving-key", indexLookup,
 		"if len(hits) == 1 {", "if len(hits) <= 1 {", serializable, "moves"),
 	foundUnderContention("claims-wait-in-any-order", indexClaims,
-		"r.isLocked() || r.entry.Place.Object <= c.Object", "r.isLocked()", progresses, "seats"),
+		"r.isLocked() || r.entry.Place.Object <= s.claimant(c)", "r.isLocked()", progresses, "seats"),
 	foundUnderContention("claims-wait-for-locks", "internal/cluster/indexes/rivals.go",
 		"q.Probe.Passes = true, true", "q.Probe.Passes = true, false", progresses, "signups"),
 	foundUnderContention("holds-are-not-renewed", "internal/data/txfunc/holds.go",

@@ -102,7 +102,7 @@ func All() []Mutant {
 		modelMutants, tableModelMutants, editMutants, functionMutants, deployMutants, historyMutants, indexMutants,
 		creationMutants, finishMutants,
 		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
-		copysetMutants,
+		copysetMutants, adoptedIndexMutants,
 		fewLinksMutants, subscriberMutants, simulatedSubscriberMutants,
 		restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants, clientMutants)
 }
