@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"log/slog"
 	"math"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -25,7 +27,13 @@ func (h *Snapshots) FenceRetired(groups []ident.GroupID) {
 }
 
 func (m *member) fenceIfRetired() {
-	if m.running() && m.host.config.Retired.Has(m.spec.Group) {
-		m.resignAndFence(retiredFence)
+	if !m.running() || !m.host.config.Retired.Has(m.spec.Group) {
+		return
 	}
+	if m.core.Role() == consensus.Leader {
+		m.host.limited.Log(slog.LevelWarn, "retired",
+			"this node led a group that was recovered or removed without it; what it has acknowledged since is lost",
+			"group", m.spec.Name, "group_id", m.spec.Group)
+	}
+	m.resignAndFence(retiredFence)
 }
