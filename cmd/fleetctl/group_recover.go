@@ -79,14 +79,16 @@ func (a *app) recoverGroups(ctx context.Context, confirm string) error {
 		return err
 	}
 	var names []string
+	nothing := "nothing to recover: all groups have a leader"
 	for i := range groups {
-		// The successor of a retired group may be on nodes that are down, and would lose its name to a recovery.
-		if groups[i].Leader == "" && !groups[i].ElectsWhenCalled && !groups[i].Retired {
+		if groups[i].Retired { // its successor may be on nodes that are down, and would lose the name to a recovery
+			nothing = "nothing to recover: only groups that were replaced or removed have no leader; see fleetctl doctor"
+		} else if groups[i].Leader == "" && !groups[i].ElectsWhenCalled {
 			names = append(names, groups[i].Name)
 		}
 	}
 	if len(names) == 0 {
-		return a.say(map[string]any{"done": "recover", "groups": 0}, "nothing to recover: all groups have a leader")
+		return a.say(map[string]any{"done": "recover", "groups": 0}, "%s", nothing)
 	}
 	what := fmt.Sprintf("%s without a leader will serve from what is left; %s. %s",
 		plural(len(names), "group"), recoveryRisk, missingMajority)

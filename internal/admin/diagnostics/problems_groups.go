@@ -137,12 +137,12 @@ func (in *Inspector) leaderlessProblem(g *catalog.Group, ns catalog.Names, table
 
 // retiredProblem describes a group that the catalog lists only because it was recovered from an old copy.
 func retiredProblem(group string) view.Problem {
-	remove := "fleetctl group rm " + quote.Operand(group)
 	return view.Problem{
-		Kind: "no_leader", Thing: group, Command: remove,
+		Kind: "no_leader", Thing: group,
 		Reason: "it was replaced or removed, and the recovered catalog has lost that change",
-		Remedy: "first bring back any missing nodes, because they may have its successor; if you still need its old " +
-			"state, run fleetctl group recover " + quote.Operand(group) + "; otherwise remove it: " + remove,
+		Remedy: "first look for its successor, which may have a similar name or be on missing nodes; " +
+			"if you still need this group's state, run fleetctl group recover " + quote.Operand(group) +
+			"; otherwise remove it: fleetctl group rm " + quote.Operand(group),
 	}
 }
 

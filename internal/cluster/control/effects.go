@@ -55,8 +55,11 @@ func (ctl *Effects) changeEffects(ctx context.Context, change effects.Change) (c
 	}
 	ended := c.EndedAs(name)
 	if (!exists || g.Unused()) && len(ended) == 0 {
-		_, err := ctl.Router.GroupNow(ctx, name) // this copy may not be complete
-		return 0, err
+		now, err := ctl.Router.GroupNow(ctx, name) // this copy may not be complete
+		if err != nil || now.Unused() {
+			return 0, err
+		}
+		return ctl.changeEffects(ctx, change) // it was adopted or has begun meanwhile
 	}
 	more, err := ctl.changeEffectsOfEnded(ctx, ended, change)
 	return changed + more, err

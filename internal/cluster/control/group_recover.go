@@ -104,7 +104,7 @@ func (ctl *Recoveries) replace(ctx context.Context, g *catalog.Group, how string
 		switch {
 		case !undecided(err), canceled == nil:
 			return err
-		case !errors.Is(canceled, group.ErrNoGroup):
+		case !errors.Is(canceled, group.ErrNoGroup) || !ctl.wasDropped(ctx, g.ID):
 			return fmt.Errorf("it is not known whether the group was replaced; recover it again if it does not serve: %w", err)
 		} // it was replaced, and only the answer was lost
 	}

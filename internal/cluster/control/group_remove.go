@@ -34,6 +34,24 @@ type RemoveRequest struct {
 	PhaseEpoch uint64        `msgpack:",omitempty"`
 }
 
+// A removalMode says on whose behalf a node finishes a removal.
+type removalMode uint8
+
+const (
+	// An unattended removal retires no group. The former voters of a recovered catalog may finish one that only they
+	// know of, while the group serves among the other nodes.
+	unattended removalMode = iota
+	requested
+	forced // see RemoveRequest.Force
+)
+
+func (r *RemoveRequest) mode() removalMode {
+	if r.Force {
+		return forced
+	}
+	return requested
+}
+
 // pinRemoval ties a request to the group that has the name now, if that has replicas.
 func (ctl *Deps) pinRemoval(ctx context.Context, r *RemoveRequest) error {
 	records, err := ctl.Router.Records(ctx, catalog.Wanted{Names: []string{r.Name}})
@@ -52,13 +70,14 @@ func (ctl *Removals) alreadyGone(ctx context.Context, r *RemoveRequest) error {
 	if err != nil {
 		return err
 	}
+	mayExist := c.MayExist(r.Group) // first, because the group may be adopted at any moment
 	_, archived := c.GroupByID(r.Group)
 	next, taken := c.Group(r.Name)
 	_, ended := c.Ended(r.Group)
 	switch {
 	case archived && r.Keep:
 		return nil
-	case taken && next.Loaded || c.MayExist(r.Group):
+	case taken && next.Loaded || mayExist:
 		return fmt.Errorf("group %q was recovered or restored meanwhile: look again: %w", r.Name, catalog.ErrPhaseMoved)
 	case ended && !r.Keep:
 		return ctl.effects.removeEnded(ctx, r.Name, fmt.Errorf("group %q: %w", r.Name, group.ErrNoGroup))
@@ -84,7 +103,7 @@ func (ctl *Removals) removeGroup(ctx context.Context, r *RemoveRequest) error {
 		return fmt.Errorf("a change of group %q was canceled meanwhile: look again: %w", r.Name, catalog.ErrPhaseMoved)
 	}
 	if r.Group != 0 && r.Keep && g.Phase == catalog.Archiving {
-		return ctl.finishRemoval(ctx, g, r.Force, ctl.inBackground)
+		return ctl.finishRemoval(ctx, g, r.mode(), ctl.inBackground)
 	}
 	if g.Lingers() && r.Keep {
 		return fmt.Errorf("group %q has ended: %w", r.Name, group.ErrNoGroup)
@@ -113,7 +132,7 @@ func (ctl *Removals) removeGroup(ctx context.Context, r *RemoveRequest) error {
 	if g, err = ctl.SetPhase(ctx, g, to); err != nil {
 		return err
 	}
-	return ctl.finishRemoval(ctx, g, r.Force, ctl.inBackground)
+	return ctl.finishRemoval(ctx, g, r.mode(), ctl.inBackground)
 }
 
 // removeUnused removes a group that nobody has used yet. The error is ErrPhaseMoved if there is none of the name.
@@ -128,7 +147,7 @@ func (ctl *Removals) removeUnused(ctx context.Context, name string) error {
 
 // FinishRemoval takes the remaining steps of a removal that the catalog has recorded. Two nodes may do so at the same time.
 func (ctl *Removals) FinishRemoval(ctx context.Context, g *catalog.Group) error {
-	return ctl.finishRemoval(ctx, g, false, ctl.inBackground)
+	return ctl.finishRemoval(ctx, g, unattended, ctl.inBackground)
 }
 
 // inBackground waits a moment for f. So a removal has usually closed its streams when it returns, and no close reaches a receiver that is restored next.
@@ -138,8 +157,10 @@ func (ctl *Removals) inBackground(ctx context.Context, f func(context.Context)) 
 	_ = ctl.Exec.Await(ctx, settleTimeout, done)
 }
 
-func (ctl *Removals) finishRemoval(ctx context.Context, g *catalog.Group, force bool, run func(context.Context, func(context.Context))) error {
-	err := ctl.sealAndRemove(ctx, g, force, run)
+func (ctl *Removals) finishRemoval(
+	ctx context.Context, g *catalog.Group, mode removalMode, run func(context.Context, func(context.Context)),
+) error {
+	err := ctl.sealAndRemove(ctx, g, mode, run)
 	var refused *catalog.Refusal
 	switch {
 	case err == nil:
@@ -168,7 +189,9 @@ func (ctl *Removals) isArchived(ctx context.Context, g *catalog.Group) bool {
 
 // sealAndRemove seals a group and removes it. After the seal the group acknowledges nothing that the removal could lose or
 // the archive could lack. run runs the last step, which closes its streams.
-func (ctl *Removals) sealAndRemove(ctx context.Context, g *catalog.Group, force bool, run func(context.Context, func(context.Context))) error {
+func (ctl *Removals) sealAndRemove(
+	ctx context.Context, g *catalog.Group, mode removalMode, run func(context.Context, func(context.Context)),
+) error {
 	keep := g.Phase == catalog.Archiving
 	err := ctl.Seal(ctx, g)
 	if err != nil && keep {
@@ -178,13 +201,13 @@ func (ctl *Removals) sealAndRemove(ctx context.Context, g *catalog.Group, force 
 	if !errors.Is(err, catalog.ErrRefused) && !errors.Is(err, group.ErrNoGroup) { // else it has ended or is gone
 		settled = ctl.settleDebts(ctx, g, err == nil)
 	}
-	if settled.Debt != "" && !force {
+	if settled.Debt != "" && mode != forced {
 		return fmt.Errorf("%w: %s; try again when that is settled, or force the removal and lose it", catalog.ErrRefused, settled.Debt)
 	}
-	mayServe := err != nil && !errors.Is(err, catalog.ErrRefused)
+	retires := mode != unattended && err != nil && !errors.Is(err, catalog.ErrRefused)
 	remove := &catalog.RemoveGroup{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, Keep: keep}
 	_, err = ctl.Router.Propose(ctx, remove)
-	if mayServe && (err == nil || errors.Is(err, group.ErrNoGroup) && ctl.wasRemoved(ctx, g.ID)) {
+	if retires && (err == nil || errors.Is(err, group.ErrNoGroup) && ctl.wasDropped(ctx, g.ID)) {
 		ctl.retire(ctx, g.ID)
 	}
 	if err != nil {
@@ -199,8 +222,11 @@ func (ctl *Removals) sealAndRemove(ctx context.Context, g *catalog.Group, force 
 	return nil
 }
 
-// wasRemoved reports whether the catalog has dropped a group, and knows that it has not just ended.
-func (ctl *Removals) wasRemoved(ctx context.Context, g ident.GroupID) bool {
+// wasDropped reports whether the catalog has removed or replaced a group. ErrNoGroup does not show that: the group may
+// have ended, and a recovered catalog may have renamed it, or not have adopted it yet.
+func (ctl *Deps) wasDropped(ctx context.Context, g ident.GroupID) bool {
+	ctx, cancel := ctl.Exec.WithTimeout(context.WithoutCancel(ctx), rpc.AskTimeout)
+	defer cancel()
 	c, err := ctl.Router.CurrentCatalog(ctx)
 	if err != nil || c.MayExist(g) {
 		return false

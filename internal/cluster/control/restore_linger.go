@@ -85,5 +85,6 @@ func (ctl *Restores) dropLingering(ctx context.Context, name string) error {
 	if g, err = ctl.changeGroup(ctx, &catalog.SetPhase{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, To: catalog.Removing}); err != nil {
 		return err
 	}
-	return ctl.removals.finishRemoval(ctx, g, false, func(ctx context.Context, closeStreams func(context.Context)) { closeStreams(ctx) })
+	atOnce := func(ctx context.Context, closeStreams func(context.Context)) { closeStreams(ctx) }
+	return ctl.removals.finishRemoval(ctx, g, requested, atOnce)
 }

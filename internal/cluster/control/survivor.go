@@ -95,12 +95,8 @@ func (ctl *Deps) replicasOn(ctx context.Context, g ident.GroupID, nodes []ident.
 // no recovery. A replica that is not in this configuration has left the group, and may lack commands that were acknowledged
 // since.
 func (s Replicas) Survivor(ns catalog.Names) (Replica, error) {
-	unknown := -1
-	for i, c := range s {
-		switch {
-		case c.State == Unknown:
-			unknown = i
-		case c.State == Running && c.Report.Leader == c.Node:
+	for _, c := range s {
+		if c.State == Running && c.Report.Leader == c.Node {
 			return refuse("node %s leads it: it needs no recovery, only time or a look at its status; a leader without a majority gives up within seconds", ns.Of(c.Node))
 		}
 	}
@@ -113,14 +109,18 @@ func (s Replicas) Survivor(ns catalog.Names) (Replica, error) {
 			return refuse("%d of %d voters are there, which is a majority: it needs no recovery, only time or a look at its status", there, of)
 		}
 	}
-	if unknown >= 0 {
-		return refuse("node %s does not say what it has of the group, and gossip still hears it: try again in half a minute, or stop the node if this does not change (%v)", ns.Of(s[unknown].Node), s[unknown].Err)
-	}
 	return s.mostComplete(ns)
 }
 
 // mostComplete returns the replica with the most complete log among those of the newest configuration.
+// It refuses while a node that runs may have a better one.
 func (s Replicas) mostComplete(ns catalog.Names) (Replica, error) {
+	for _, c := range slices.Backward(s) {
+		if c.State == Unknown {
+			return refuse("node %s does not say what it has of the group, and gossip still hears it: "+
+				"try again in half a minute, or stop the node if this does not change (%v)", ns.Of(c.Node), c.Err)
+		}
+	}
 	newest, runs := s.newest()
 	if !runs {
 		return refuse("none of its members can be reached: there is nothing to recover from; bring back one of the nodes %s", s.missing(ns))

@@ -34,7 +34,7 @@ func (s *Service) Forget(ctx context.Context) error {
 		if x.Dropped {
 			continue
 		}
-		err = s.sendAll(ctx, name{x.Type, x.Name}, namesOf(c, x.Type, group.Filter{}, math.MaxInt), asVisitor)
+		err = s.sendAll(ctx, name{x.Type, x.Name}, s.namesOf(c, x.Type, group.Filter{}, math.MaxInt), asVisitor)
 		if err == nil {
 			err = s.forget(ctx, x)
 		}

@@ -285,7 +285,7 @@ func (k *keeper) visitLoaded(ctx context.Context, c *catalog.Machine, x *globali
 		return x.Seen, nil
 	}
 	seen := c.NextGroup()
-	all := c.AllGroupsIf(func(g *catalog.Group) bool { return g.Loaded && g.ID >= x.Seen && hasRows(g, x.Type) })
+	all := c.AllGroupsIf(func(g *catalog.Group) bool { return g.Loaded && g.ID >= x.Seen && k.hasRows(g, x.Type) })
 	if k.loaded = len(all) > 0; !k.loaded {
 		return x.Seen, nil
 	}

@@ -53,7 +53,7 @@ func (k *keeper) addLayout(ctx context.Context, c *catalog.Machine, old, next *g
 	}
 	l.Below, l.Total = c.NextGroup(), 0
 	for g := range c.EachGroup() {
-		if hasRows(g, next.Type) {
+		if k.hasRows(g, next.Type) {
 			l.Total++
 		}
 	}
@@ -114,7 +114,7 @@ func (k *keeper) build(ctx context.Context, t target) error {
 	if err != nil {
 		return k.noteWaits(ctx, t, err)
 	}
-	names := namesOf(c, t.Type, group.Filter{After: t.layout.Cursor}, visitedObjects)
+	names := k.namesOf(c, t.Type, group.Filter{After: t.layout.Cursor}, visitedObjects)
 	if r := c.Rewind(); t.Unique && r.Stage != catalog.RewindOver && cmp.Or(r.Type, t.Type) == t.Type { // it may have reserved its keys only in older layouts
 		err = errors.New("objects are being rewound")
 	} else if len(names) > 0 {

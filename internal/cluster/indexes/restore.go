@@ -97,7 +97,7 @@ func (s *Service) RetireLagging(ctx context.Context, types []string) error {
 		if err != nil {
 			return err
 		}
-		if len(namesOf(c, x.Type, group.Filter{}, 1)) > 0 { // then the first attempt has retired it
+		if len(s.namesOf(c, x.Type, group.Filter{}, 1)) > 0 { // then the first attempt has retired it
 			continue
 		}
 		err = s.amend(ctx, x.Type, x.Name, func(x *globalindex.Index, _ *poll) (*globalindex.Index, error) {

@@ -180,7 +180,7 @@ func (s *Service) visit(ctx context.Context, to name, objects []string) error {
 		return notReady("this node has no copy of the catalog")
 	}
 	one := func(to name, object string) error {
-		if g, exists := c.Group(object); exists && hasRows(g, to.typeName) {
+		if g, exists := c.Group(object); exists && s.hasRows(g, to.typeName) {
 			if err := s.step(ctx, g.Name, g.ID, &globalindex.Step{Policy: records.Policy(to.typeName).Encoded, Visit: true, For: to.index}); err != nil {
 				return fmt.Errorf("object %q: %w", g.Name, err)
 			}
@@ -197,8 +197,12 @@ func (s *Service) visit(ctx context.Context, to name, objects []string) error {
 }
 
 // hasRows reports whether a group is an object of a type that has its name and may have rows, or will have both.
-func hasRows(g *catalog.Group, typeName string) bool {
-	return g.Type == typeName && g.Phase != catalog.Archived && !g.Unused()
+// A retired group never answers. While it has its name, it stands for its successor, so a build waits for it anyway.
+func (s *Service) hasRows(g *catalog.Group, typeName string) bool {
+	if g.Type != typeName || g.Phase == catalog.Archived || g.Unused() {
+		return false
+	}
+	return !(s.Router.Retired.Has(g.ID) && g.LostItsName())
 }
 
 // catchUpObjects is how many objects one globalindex.CatchUp covers.
@@ -243,15 +247,15 @@ func (s *Service) ServeObjects(ctx context.Context, r ObjectsRequest) ([]string,
 	if err != nil {
 		return nil, err
 	}
-	return namesOf(c, r.Type, group.Filter{Prefix: r.Prefix, After: r.After}, catchUpObjects), nil
+	return s.namesOf(c, r.Type, group.Filter{Prefix: r.Prefix, After: r.After}, catchUpObjects), nil
 }
 
 // namesOf returns the first names of a type's objects that a filter selects, with those that linger.
-func namesOf(c *router.Complete, typeName string, f group.Filter, limit int) (names []string) {
+func (s *Service) namesOf(c *router.Complete, typeName string, f group.Filter, limit int) (names []string) {
 	for after := f.After; ; {
 		some := c.Groups(after, 1000)
 		for _, g := range some {
-			if hasRows(g, typeName) && strings.HasPrefix(g.Name, f.Prefix) {
+			if s.hasRows(g, typeName) && strings.HasPrefix(g.Name, f.Prefix) {
 				if names = append(names, g.Name); len(names) == limit {
 					return names
 				}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
@@ -255,6 +256,9 @@ func (m *Machine) freeName(name string, id ident.GroupID) string {
 		}
 	}
 }
+
+// LostItsName reports whether a group has a name from freeName in place of its own.
+func (g *Group) LostItsName() bool { return strings.Contains(g.Name, "."+g.ID.String()) }
 
 func (m *Machine) nameTaken(name string) bool {
 	_, taken := m.groupNamed(name)

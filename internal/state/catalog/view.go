@@ -7,7 +7,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -175,7 +174,7 @@ func (m *Machine) merge(u *checkedUpdate) {
 			delete(p.strays, g.ID)
 		}
 		m.enterGroup(g)
-		if m.origin.id != 0 && strings.Contains(g.Name, "."+g.ID.String()) {
+		if m.origin.id != 0 && g.LostItsName() {
 			p.renamed[g.ID] = g
 		}
 	}

@@ -162,11 +162,62 @@ func TestARetiredGroupThatAnOldCopyListsServesOnlyAfterARecovery(t *testing.T) {
 			f.Errorf("the listing is %+v: %v", groups, err)
 		}
 		status, err := r.Node.Status(r.Ctx)
-		if !slices.ContainsFunc(status.Problems, func(p view.Problem) bool { return p.Command == "fleetctl group rm g" }) {
+		recovers := func(p view.Problem) bool { return strings.Contains(p.Remedy, "fleetctl group recover g;") }
+		if !slices.ContainsFunc(status.Problems, recovers) {
 			f.Errorf("the status has %+v: %v", status.Problems, err)
 		}
 		r.Must(r.Node.Recover(testbed.WithTime(f.T), "g", "g"))
 		f.addsTo(3, "g", 2)
+	})
+}
+
+func TestFormerVotersRetireNoGroupByThemselves(t *testing.T) {
+	integration.Only(t)
+	withSubscribers(t, func(f *subscribingFleet) {
+		f.addShared()
+		f.stop(2)
+		_, err := testbed.Undoer(f.nodes[0]).Router.Propose(f.Context(), &catalog.SetPhase{Name: "g", To: catalog.Removing})
+		testbed.NoErrors(f.T, err)
+		f.recoverFromOldCopy()
+		f.addsTo(3, "g", 2)
+		f.stop(2, 3, 4, 5)
+		f.open(0, 1) // they finish the removal in the former catalog
+		time.Sleep(time.Minute)
+		f.open(2, 3, 4, 5)
+		time.Sleep(time.Minute)
+		f.addsTo(3, "g", 3)
+	})
+}
+
+func TestAnIndexIsBuiltWithoutTheRecordOfAReplacedObject(t *testing.T) {
+	integration.Only(t)
+	withSubscribers(t, func(f *subscribingFleet) {
+		r, placed := f.through(5), fleet.WithPlacement(onSubscribers)
+		r.Must(r.Node.AddConsensusGroup(testbed.WithTime(f.T), "g", 3, f.clubs, placed))
+		r.Has("g", 1, "ann@x")
+		time.Sleep(time.Second)
+		f.stop(2, 3, 4)
+		time.Sleep(20 * time.Second)
+		f.placeShared(group.Placement{})
+		r.Must(r.Node.Recover(testbed.WithTime(f.T), "g", "g"))
+		f.open(3, 4)
+		f.activate(3, 4)
+		f.placeShared(onSubscribers)
+		time.Sleep(2 * time.Minute)
+		f.recoverFromOldCopy()
+		f.activate(2)
+		for _, lost := range []string{"n0", "n1"} {
+			r.Must(r.Node.Forget(testbed.WithTime(f.T), lost, true))
+		}
+		groups, err := r.Node.ListGroups(r.Ctx, fleet.GroupFilter{}, "", 100)
+		r.Must(err)
+		for _, g := range groups {
+			if g.Leader == "" && !g.ElectsWhenCalled && !g.Retired { // a shard
+				r.Must(r.Node.Recover(testbed.WithTime(f.T), g.Name, g.Name))
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		r.Owns("ann@x", "g")
 	})
 }
 
