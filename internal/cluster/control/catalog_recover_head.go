@@ -14,7 +14,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // If all copies of the table are lost, the new catalog begins with the newest head that a subscriber has. It then
@@ -77,26 +76,5 @@ func (ctl *CatalogRecovery) recoverFromHead(ctx context.Context, of, id ident.Gr
 	}
 	detail := fmt.Sprintf("by an operator through node %s, from the replicas, because no copy was left", r.Through)
 	ctl.Events.Add(view.Event{Kind: "catalog_recovered", Node: ctl.Name, Detail: detail})
-	return err
-}
-
-// archiveIfClosed is for an adopted group that this node leads. Nothing records any more why it may be sealed, so it
-// must neither serve again nor be deleted. The planner finishes the archiving.
-func (ctl *Deps) archiveIfClosed(ctx context.Context, c catalog.View, g *catalog.Group) error {
-	if _, err := ctl.Calls.Committed(ctx, g.ID); err != nil && !errors.Is(err, protocol.ErrRemoved) {
-		return err
-	}
-	// A seal of the present catalog belongs to a step that this node's record may not show yet.
-	info, _ := ctl.Directory.Info(g.ID)
-	if info.Sealed == 0 || info.Sealed >= c.ID().Generation() || c.Restores().Close(g) {
-		return nil
-	}
-	// An object that has ended has no state to keep, and its archive would block the name.
-	if dormant, err := ctl.Calls.IsDormant(ctx, g.ID); dormant || err != nil {
-		return err
-	}
-	_, err := ctl.Router.Propose(ctx, &catalog.SetPhase{
-		Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, To: catalog.Archiving,
-	})
 	return err
 }

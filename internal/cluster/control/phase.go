@@ -98,13 +98,8 @@ func (s Replicas) lackState(first []catalog.Member) bool {
 // epoch of the removal that sealed the group. A group that has a leader needs no recovery. Reopen also opens a group that has got its
 // first state.
 func (ctl *Deps) Reopen(ctx context.Context, g *catalog.Group, sealed uint64) error {
-	if g.Unconfirmed && sealed != 0 { // a node may be about to report the group that has the name now
-		if c := ctl.Catalog.CurrentView(); c == nil || len(ctl.Awaited(c)) > 0 {
-			return rpc.ErrNobodyToAsk
-		}
-	}
-	if c := ctl.Catalog.View(); g.Unconfirmed && g.Phase == catalog.Serving && c != nil && c.LostTable() {
-		return ctl.archiveIfClosed(ctx, c, g)
+	if g.Unconfirmed && g.Phase == catalog.Serving {
+		return ctl.archiveIfClosed(ctx, g) // anything else can wait until the group is confirmed
 	}
 	switch {
 	case g.Phase == catalog.Recovering && !g.Lingers(): // else the next group of the name replaces it
@@ -122,6 +117,39 @@ func (ctl *Deps) Reopen(ctx context.Context, g *catalog.Group, sealed uint64) er
 		return ctl.Exec.Outcome(ctx, func(done func(error)) { ctl.Calls.Unseal(g.ID, g.PhaseEpoch, done) })
 	}
 	return nil
+}
+
+// firstSeal is the PhaseEpoch with which a group that begins with a state is closed until it has its name.
+const firstSeal = 1
+
+// archiveIfClosed is for a group that this node leads, and that a recovered catalog has not confirmed yet. If a lost
+// catalog has sealed it, it was probably archived or removed, so it must neither serve again nor be deleted. The
+// planner finishes the archiving.
+func (ctl *Deps) archiveIfClosed(ctx context.Context, g *catalog.Group) error {
+	committed, err := ctl.Calls.Committed(ctx, g.ID)
+	if err == nil {
+		err = ctl.Calls.AwaitApplied(ctx, g.ID, committed)
+	}
+	if err != nil {
+		return err
+	}
+	sealed, dormant, err := ctl.Calls.Closure(ctx, g.ID)
+	if err != nil || sealed == 0 {
+		return err
+	}
+	c := ctl.Catalog.CurrentView()
+	if c == nil || len(ctl.Awaited(c)) > 0 { // a node may be about to report the group that has the name now
+		return rpc.ErrNobodyToAsk
+	}
+	switch {
+	case sealed >= c.ID().Generation(): // it has ended for good, or the record here does not show the latest step yet
+	case dormant: // it has no state to keep, and its archive would block the name
+	case c.Restores().Close(g), g.Loaded && sealed == firstSeal && !c.LostTable(): // it has yet to be opened
+	default:
+		archive := &catalog.SetPhase{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, To: catalog.Archiving}
+		_, err = ctl.Router.Propose(ctx, archive)
+	}
+	return err
 }
 
 // RecoveryIsOver reports whether the recovery that fenced a member was canceled, or another one has begun.

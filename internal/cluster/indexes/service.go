@@ -74,17 +74,9 @@ func (s *Service) Policy(typeName string, g ident.GroupID) *globalindex.Policy {
 	return s.Catalog.IndexPolicy(typeName, g)
 }
 
-// nameOf returns the name under which the indexes have a group. An object knows only the name that it began with, which
-// a recovered catalog may have given to another one. A rename retires all layouts, so the result is right for any
-// layout that this node knows and that is not retired.
-func (s *Service) nameOf(id ident.GroupID, own string) string {
-	if c := s.Catalog.View(); c != nil && s.Catalog.Group() != ident.Catalog {
-		if g, known := c.GroupByID(id); known {
-			return g.Name
-		}
-	}
-	return own
-}
+// nameOf returns the name under which the indexes have a group. A rename retires all layouts, so the result is right
+// for any layout that this node knows and that is not retired.
+func (s *Service) nameOf(id ident.GroupID, own string) string { return s.Catalog.NameOf(id, own) }
 
 // claimant is nameOf for the object that makes some claims.
 func (s *Service) claimant(c *globalindex.Claims) string { return s.nameOf(c.Stamp.Group, c.Object) }

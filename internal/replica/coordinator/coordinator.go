@@ -42,6 +42,8 @@ type Courier struct {
 	NotLeading error
 	// ReportLife tells the catalog the life of a group, see ledger.Ledger.Life.
 	ReportLife func(ctx context.Context, g ident.GroupID, life uint64) error
+	// NameOf returns the name under which a group is reached, given the one that it knows. It may be nil.
+	NameOf func(g ident.GroupID, own string) string
 	// Stamp gives a request that is not posted the newest number of a backup, as the Poster does.
 	Stamp func(*protocol.Request)
 	// Traces holds the traces of the transactions that have begun here. It is nil if calls are not traced.
@@ -66,6 +68,16 @@ func (c *Courier) Changed(id ident.GroupID, name, typeName string, urgent bool) 
 		c.lookSoonLocked(a)
 	}
 }
+
+// reachedAt returns the address at which replies and chores reach a group.
+func (c *Courier) reachedAt(id ident.GroupID, own Address) Address {
+	if c.NameOf != nil {
+		own.Name = c.NameOf(id, own.Name)
+	}
+	return own
+}
+
+func (a *agent) address() Address { return a.courier.reachedAt(a.id, a.self) }
 
 func (c *Courier) lookSoonLocked(a *agent) {
 	at := c.Exec.Monotonic() + int64(lookPause)

@@ -45,7 +45,7 @@ func (c *Courier) Debts(id ident.GroupID, s *rsm.State, archived bool) (d Debts)
 		return d
 	}
 	d.Streams = slices.Collect(messages.Closings(&s.Ledger))
-	self := Address{Name: s.Name, Type: s.Type.TypeName()}
+	self := c.reachedAt(id, Address{Name: s.Name, Type: s.Type.TypeName()})
 	for pair := range messages.Pairs(&s.Ledger) {
 		if pair.To == self.Name {
 			continue

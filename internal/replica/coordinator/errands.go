@@ -150,7 +150,7 @@ func (a *agent) errand(key errandKey, pause time.Duration) *errand {
 	if e == nil {
 		e = &errand{
 			foundAt: a.now, retryAt: a.now + int64(pause),
-			trouble: Trouble{Group: a.self.Name, Type: a.self.Type, Other: key.other},
+			trouble: Trouble{Group: a.address().Name, Type: a.self.Type, Other: key.other},
 		}
 		a.errands[key] = e
 	}
@@ -273,7 +273,7 @@ func (a *agent) deliver(s *rsm.State, e *errand, pair messages.Pair) {
 	var d Delivery
 	a.running, a.retry = a.running+1, a.retry+again
 	a.start(e, func(ctx context.Context) error {
-		d = Deliver(ctx, a.courier.Poster, a.self, pair, batch)
+		d = Deliver(ctx, a.courier.Poster, a.address(), pair, batch)
 		return d.Err
 	}, func(error) {
 		a.running, a.retry = a.running-1, a.retry-again
@@ -311,7 +311,8 @@ func (a *agent) settle(chores []protocol.Request) {
 	a.settling = true
 	a.start(new(errand), func(ctx context.Context) error {
 		for from := 0; from < len(chores); from += mostChores {
-			if err := Settle(ctx, a.courier.Poster, a.self.Name, chores[from:min(from+mostChores, len(chores))]); err != nil {
+			some := chores[from:min(from+mostChores, len(chores))]
+			if err := Settle(ctx, a.courier.Poster, a.address().Name, some); err != nil {
 				return err
 			}
 		}

@@ -25,7 +25,7 @@ func (a *agent) lookAtLife(s *rsm.State) {
 			return err
 		}
 		chore := protocol.LifeReported{Group: a.id, Life: life}
-		return Settle(ctx, a.courier.Poster, a.self.Name, []protocol.Request{chore.Request()})
+		return Settle(ctx, a.courier.Poster, a.address().Name, []protocol.Request{chore.Request()})
 	}, func(err error) {
 		e.done, e.failedAt = err == nil, 0 // no other group waits for it, so it is no Trouble
 	})

@@ -123,6 +123,8 @@ type HostConfig struct {
 	Builds func() *appversion.Fleet
 	// History returns what the fleet says about the history of a type, or nil. It may be nil, and must not lock.
 	History func(typeName string) *history.Policy
+	// NameOf is applier.Node.NameOf.
+	NameOf func(g ident.GroupID, own string) string
 	// Indexes connects objects with their global indexes. It may be nil.
 	Indexes Indexes
 	// CarriedHistory is trial.Leader.CarriedBytes. Only tests set it.
@@ -239,6 +241,7 @@ func NewHost(c HostConfig) (*Host, error) {
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.Effects, Caller: c.Caller, Watched: quota.New(watch.MaxBytes),
 		IndexLimits: c.IndexLimits, Rules: c.Rules, FleetRules: h.Versions.fleetRules, SavesAtClose: h.loader.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor, Propose: h.Calls.proposeItem,
 	}
+	h.appliers.NameOf = c.NameOf
 	if c.Indexes != nil {
 		h.appliers.SendEntries = c.Indexes.SendEntries
 	}

@@ -170,13 +170,13 @@ func (h *Reports) LedgerTotals() (t LedgerTotals) {
 // LifeOver is the life of a group that has ended for good.
 const LifeOver = math.MaxUint64
 
-// IsDormant reports whether this node's member has ended and lingers. Unlike Life, it also works while it is sealed.
-func (h *Calls) IsDormant(ctx context.Context, g ident.GroupID) (bool, error) {
+// Closure returns the seal that this node's member has applied, and whether it has ended and lingers.
+func (h *Calls) Closure(ctx context.Context, g ident.GroupID) (sealed uint64, dormant bool, err error) {
 	m, err := h.loader.loaded(ctx, g)
 	if err != nil {
-		return false, err
+		return 0, false, err
 	}
-	return m.applier.Ledger().Dormant, nil
+	return m.applier.Sealed(), m.applier.Ledger().Dormant, nil
 }
 
 // Life returns the life of a group that is led here. It is 0 while the group is closed, as during a restore.

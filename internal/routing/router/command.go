@@ -164,6 +164,9 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 			}
 			return nil, fmt.Errorf("group %s has been replaced: %w", o.Group, rpc.ErrNobodyToAsk)
 		}
+		if err == nil && o.Request {
+			err = c.router.refuseRenamed(c.name, route.Group, c.command.Body)
+		}
 		if err == nil && c.former == nil {
 			err = c.router.checkType(ctx, c.name, route, o.Type, &c.backoff)
 			if errors.Is(err, group.ErrWrongType) && o.OnDemand != nil && c.revives == 0 {

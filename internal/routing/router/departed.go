@@ -1,8 +1,12 @@
 package router
 
 import (
+	"fmt"
 	"github.com/raftfleet/raftfleet/cache"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -43,6 +47,19 @@ func (r *Router) mayBeRenamed(name string, id ident.GroupID) bool {
 		return here && !v.Told(r.ID)
 	}
 	return id < v.NextGroup() && v.MayExist(id) // it waits for its adoption
+}
+
+// refuseRenamed keeps a group that has lost its name out of transactions. Its replicas would look for their steps, and
+// for the decision, under the name that another group has now.
+func (r *Router) refuseRenamed(name string, id ident.GroupID, request []byte) error {
+	if r.Catalog.Group() == ident.Catalog || !catalog.LostItsName(name, id) {
+		return nil
+	}
+	if decoded, _ := protocol.DecodeRequest(request); !decoded.Locks() {
+		return nil
+	}
+	return fmt.Errorf("group %q lost its name when the catalog was recovered, so it can take part in no transaction: "+
+		"call it alone, or move its data to another group: %w", name, group.ErrInvalidArgument)
 }
 
 // hasDeparted reports whether a node has left the fleet or was declared dead. A wrong answer only costs a lookup of the

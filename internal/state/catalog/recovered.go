@@ -258,7 +258,21 @@ func (m *Machine) freeName(name string, id ident.GroupID) string {
 }
 
 // LostItsName reports whether a group has a name from freeName in place of its own.
-func (g *Group) LostItsName() bool { return strings.Contains(g.Name, "."+g.ID.String()) }
+func (g *Group) LostItsName() bool { return LostItsName(g.Name, g.ID) }
+
+// LostItsName is Group.LostItsName for a caller that has no record.
+func LostItsName(name string, id ident.GroupID) bool { return strings.Contains(name, "."+id.String()) }
+
+// NameOf returns the name under which others reach a group that this node hosts. Its replicas know only the name that
+// it began with, which a recovered catalog may have given to another group.
+func (l *Local) NameOf(id ident.GroupID, own string) string {
+	if c := l.View(); c != nil && l.Group() != ident.Catalog {
+		if g, known := c.GroupByID(id); known {
+			return g.Name
+		}
+	}
+	return own
+}
 
 func (m *Machine) nameTaken(name string) bool {
 	_, taken := m.groupNamed(name)

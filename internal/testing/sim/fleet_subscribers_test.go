@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	fleetview "github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -46,8 +47,14 @@ func TestHazard431_ASearchIgnoresRemovedGroups(t *testing.T) {
 		r.addUser("recreated", 1, onMachine(stale))
 		r.stop(stale)
 		r.Wait(noticeTime)
-		r.removeUser("removed")
-		r.removeUser("recreated")
+		for _, user := range []string{"removed", "recreated"} { // the planner finishes this, so they are not retired
+			r.mustOn(r.operator(), func(ctx context.Context, _ *fleet.Node) error {
+				_, err := r.operator().undoer.Router.Propose(ctx, &catalog.SetPhase{Name: user, To: catalog.Removing})
+				return err
+			})
+			delete(r.writes, user)
+		}
+		r.Wait(2 * noticeTime)
 		r.addUser("recreated", 1, onMachine(r.operator()))
 		r.expectWrites(r.operator())
 		r.stop(r.holders...)

@@ -41,6 +41,8 @@ import (
 
 // Node has what the appliers of a node share. Its exported fields do not change once it is used.
 type Node struct {
+	// NameOf returns the name under which a group is reached, given the one in its Spec. It may be nil.
+	NameOf func(g ident.GroupID, own string) string
 	// SendEntries runs the effect of global indexes, whatever the build. It may be nil.
 	SendEntries func(ctx context.Context, of effects.Names, arg []byte) error
 	IndexLimits program.IndexLimits

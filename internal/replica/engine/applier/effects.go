@@ -31,7 +31,11 @@ func (ld *actor) Runner() *effects.Runner { return ld.a.node.Effects }
 func (ld *actor) Leading() uint64 { return ld.leads.Load() }
 
 func (ld *actor) Names() effects.Names {
-	return effects.Names{ID: ld.a.spec.Group, Group: ld.a.spec.Name, Type: ld.a.spec.Type}
+	names := effects.Names{ID: ld.a.spec.Group, Group: ld.a.spec.Name, Type: ld.a.spec.Type}
+	if nameOf := ld.a.node.NameOf; nameOf != nil {
+		names.Group = nameOf(names.ID, names.Group)
+	}
+	return names
 }
 
 // A pausingCaller is a Node.Caller that can keep the effects of groups from running. loaded is Spec.Loaded.
@@ -72,7 +76,7 @@ func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
 			}
 		}
 	}
-	err := program.Act(ctx, ld.a.typ, ld.a.node.Caller, ld.a.spec.Name, e)
+	err := program.Act(ctx, ld.a.typ, ld.a.node.Caller, ld.Names().Group, e)
 	r := protocol.GiveUpRequest(e, err)
 	if r == nil || ctx.Err() != nil { // it may have given up only because the node stops leading
 		return err

@@ -50,7 +50,7 @@ func withSubscribers(t *testing.T, test func(*subscribingFleet)) {
 func (f *subscribingFleet) open(numbers ...int) {
 	for _, i := range numbers {
 		c := fleet.Config{DataDir: f.dirs[i], Name: fmt.Sprint("n", i), Restored: f.label}
-		c.Types = []group.Type{f.clubs, testbed.CounterType}
+		c.Types = []group.Type{f.clubs, testbed.CounterType, diaries}
 		if i > 0 {
 			c.Join = []string{f.nodes[0].GossipAddr()}
 		}
