@@ -115,8 +115,11 @@ func (n *Node) tie() {
 	n.feed.Directory, n.feed.Versions, n.feed.Router = &n.host.Directory, &n.host.Versions, n.router
 	n.router.Feed, n.router.Role = n.feed, n.bootstrap
 
-	// The host reads the list of retired groups, and must also hear when it grows.
-	n.retired.OnAdded = n.host.Snapshots.FenceRetired
+	// The host and the courier read the list of retired groups, and must also hear when it grows.
+	n.retired.OnAdded = func(groups []GroupID) {
+		n.courier.CancelRetired()
+		n.host.Snapshots.FenceRetired(groups)
+	}
 	// The reconciler asks members for their status, which includes its next step.
 	n.members.NextStep = n.reconciler.DescribeStep
 	// The bootstrap decides the identity with which the wire opens, and later joins the fleet through it.

@@ -120,9 +120,11 @@ func (a *app) forgotten(ctx context.Context, node string) string {
 	case err != nil || p.Members == 0: // the asked node may not know the change yet
 		return fmt.Sprintf("node %s is given up, and leaves the list with its last member", node)
 	case p.Stuck > 0:
-		return fmt.Sprintf("node %s is given up, but %d of its %d members cannot be replaced as things are:\n  %s", node, p.Stuck, p.Members, strings.Join(p.Blocked, "\n  "))
+		return fmt.Sprintf("node %s is given up, but %d of its %s cannot be replaced as things are:\n  %s",
+			node, p.Stuck, plural(p.Members, "member"), strings.Join(p.Blocked, "\n  "))
 	}
-	return fmt.Sprintf("node %s is given up: its %d members are being replaced, and it leaves the list with the last one", node, p.Members)
+	return fmt.Sprintf("node %s is given up: the fleet is replacing its %s, and then drops it from the list",
+		node, plural(p.Members, "member"))
 }
 
 func newNodeList(a *app) *cobra.Command {

@@ -151,7 +151,7 @@ func TestForgetSaysHowFarItCame(t *testing.T) {
 	a.timeout = time.Minute
 	defer a.close()
 	for want, p := range map[string]view.DrainProgress{
-		"its 2 members are being replaced":                         {Members: 2},
+		"the fleet is replacing its 2 members":                     {Members: 2},
 		"1 of its 2 members cannot be replaced as things are:\n  ": {Members: 2, Stuck: 1, Blocked: []string{"stock: no node"}},
 		"leaves the list with its last member":                     {},
 	} {

@@ -133,7 +133,7 @@ func (ctl *Deps) archiveIfClosed(ctx context.Context, g *catalog.Group) error {
 	if err != nil {
 		return err
 	}
-	sealed, dormant, err := ctl.Calls.Closure(ctx, g.ID)
+	sealed, life, err := ctl.Calls.SealAndLife(ctx, g.ID)
 	if err != nil || sealed == 0 {
 		return err
 	}
@@ -143,7 +143,7 @@ func (ctl *Deps) archiveIfClosed(ctx context.Context, g *catalog.Group) error {
 	}
 	switch {
 	case sealed >= c.ID().Generation(): // it has ended for good, or the record here does not show the latest step yet
-	case dormant: // it has no state to keep, and its archive would block the name
+	case life%2 == 1: // it lingers, so it has no state to keep, and its archive would block the name
 	case c.Restores().Close(g), g.Loaded && sealed == firstSeal && !c.LostTable(): // it has yet to be opened
 	default:
 		archive := &catalog.SetPhase{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, To: catalog.Archiving}

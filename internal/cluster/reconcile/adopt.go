@@ -85,15 +85,28 @@ func (r *Reconciler) confirm(ctx context.Context, l *ledGroup) error {
 	if err != nil {
 		return err
 	}
+	if err := r.Calls.AwaitApplied(ctx, l.id, committed); err != nil {
+		return err
+	}
+	if err := r.reportLife(ctx, l); err != nil {
+		return err
+	}
 	if l.record.MayLackState && l.record.Name != l.name {
-		if err := r.Calls.AwaitApplied(ctx, l.id, committed); err != nil {
-			return err
-		}
 		if err := r.claimName(ctx, l.of, l.id, l.name); err != nil {
 			return err
 		}
 	}
 	_, err = r.Router.ProposeTo(ctx, l.of, &catalog.Report{Group: l.id, Index: l.status.ConfigIndex, Members: membersOf(l.status.Config.Voters), Confirmed: true})
+	return err
+}
+
+// reportLife tells a recovered catalog that a group has ended and lingers, or did so earlier. The group has reported
+// that already, but to the lost catalog.
+func (r *Reconciler) reportLife(ctx context.Context, l *ledGroup) error {
+	_, life, err := r.Calls.SealAndLife(ctx, l.id)
+	if err == nil && life > l.record.Life {
+		_, err = r.Router.ProposeTo(ctx, l.of, &catalog.SetLife{Group: l.id, Life: life})
+	}
 	return err
 }
 

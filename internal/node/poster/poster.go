@@ -231,10 +231,11 @@ func (p *Poster) NewCourier(traced bool) *coordinator.Courier {
 	}
 	return &coordinator.Courier{
 		Traces: traces, Exec: p.Exec, Poster: p, NotLeading: engine.ErrNotLeader,
-		Stamp:  func(r *protocol.Request) { p.Control.Cuts.Stamp(r) },
-		Now:    func() time.Time { return p.Clock.Now() },
-		NameOf: func(g ident.GroupID, own string) string { return p.Router.Catalog.NameOf(g, own) },
-		Read:   func(g ident.GroupID, read func(*rsm.State)) error { return p.Calls.ReadLedger(g, read) },
+		Stamp:     func(r *protocol.Request) { p.Control.Cuts.Stamp(r) },
+		Now:       func() time.Time { return p.Clock.Now() },
+		IsRetired: func(g ident.GroupID) bool { return p.Router.Retired.Has(g) },
+		NameOf:    func(g ident.GroupID, own string) string { return p.Router.Catalog.NameOf(g, own) },
+		Read:      func(g ident.GroupID, read func(*rsm.State)) error { return p.Calls.ReadLedger(g, read) },
 		ReportLife: func(ctx context.Context, g ident.GroupID, life uint64) error {
 			if err := p.Exec.Await(ctx, 0, p.Ready); err != nil {
 				return err

@@ -44,12 +44,15 @@ type Courier struct {
 	ReportLife func(ctx context.Context, g ident.GroupID, life uint64) error
 	// NameOf returns the name under which a group is reached, given the one that it knows. It may be nil.
 	NameOf func(g ident.GroupID, own string) string
+	// IsRetired reports whether a group must never act again, see CancelRetired. It may be nil, and must not block.
+	IsRetired func(ident.GroupID) bool
 	// Stamp gives a request that is not posted the newest number of a backup, as the Poster does.
 	Stamp func(*protocol.Request)
 	// Traces holds the traces of the transactions that have begun here. It is nil if calls are not traced.
 	Traces *tracing.Transactions
 
 	expiredHolds atomic.Int64
+	attempts     attempts
 
 	mu      sync.Mutex
 	agents  map[ident.GroupID]*agent
@@ -201,6 +204,8 @@ func (c *Courier) closeStreams(ctx context.Context) {
 	receivers := slices.Sorted(maps.Keys(parcels))
 	_ = c.Exec.Each(len(receivers), closesAtOnce, func(i int) error {
 		p := parcels[receivers[i]]
+		ctx, end := c.begin(ctx, p.senders...)
+		defer end()
 		for from := 0; from < len(p.streams); from += mostChores {
 			to := min(from+mostChores, len(p.streams))
 			if err := Close(ctx, c.Poster, receivers[i], p.streams[from:to]); err != nil {

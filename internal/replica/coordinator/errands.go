@@ -172,7 +172,9 @@ func (a *agent) isDue(e *errand) bool {
 func (a *agent) start(e *errand, attempt func(context.Context) error, then func(error)) {
 	x := a.courier.Exec
 	e.running = x.Background(func(ctx context.Context) {
+		ctx, end := a.courier.begin(ctx, a)
 		err := attempt(ctx)
+		end()
 		a.mu.Lock()
 		if now := x.Monotonic(); err == nil {
 			e.failedAt, e.failures = 0, 0

@@ -170,13 +170,14 @@ func (h *Reports) LedgerTotals() (t LedgerTotals) {
 // LifeOver is the life of a group that has ended for good.
 const LifeOver = math.MaxUint64
 
-// Closure returns the seal that this node's member has applied, and whether it has ended and lingers.
-func (h *Calls) Closure(ctx context.Context, g ident.GroupID) (sealed uint64, dormant bool, err error) {
+// SealAndLife returns the seal and the life that this node's member has applied. Unlike Life, it also works while the
+// group is sealed.
+func (h *Calls) SealAndLife(ctx context.Context, g ident.GroupID) (sealed, life uint64, err error) {
 	m, err := h.loader.loaded(ctx, g)
 	if err != nil {
-		return 0, false, err
+		return 0, 0, err
 	}
-	return m.applier.Sealed(), m.applier.Ledger().Dormant, nil
+	return m.applier.Sealed(), m.applier.Ledger().Life, nil
 }
 
 // Life returns the life of a group that is led here. It is 0 while the group is closed, as during a restore.

@@ -27,6 +27,16 @@ func (c *Complete) Machine() *catalog.Machine { return c.machine }
 
 var errRecoveredMeanwhile = fmt.Errorf("the catalog was recovered meanwhile: %w", rpc.ErrNobodyToAsk)
 
+// An incompleteError names the nodes that a recovered catalog waits for.
+type incompleteError struct{ nodes string }
+
+func (e incompleteError) Error() string {
+	return "the catalog was recovered, and does not know yet which groups are on " + e.nodes + " (see fleetctl doctor)"
+}
+
+// Unwrap lets callers retry, also on other nodes.
+func (incompleteError) Unwrap() []error { return []error{rpc.ErrNoAnswer, rpc.ErrNobodyToAsk} }
+
 // checkComplete takes a copy that has caught up. What the caller has read from it before does not count, because a node
 // may have reported its groups since. The error is retryable.
 func (r *Router) checkComplete(c *catalog.Machine) (*Complete, error) {
@@ -35,8 +45,7 @@ func (r *Router) checkComplete(c *catalog.Machine) (*Complete, error) {
 		return nil, errRecoveredMeanwhile
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("the catalog was recovered, and does not know yet which groups are on %s "+
-			"(see fleetctl doctor): %w", strings.Join(c.Names().AllOf(missing), ", "), rpc.ErrNoAnswer)
+		return nil, incompleteError{strings.Join(c.Names().AllOf(missing), ", ")}
 	}
 	return &Complete{c}, nil
 }

@@ -143,8 +143,13 @@ func (t *fleetWire) CallAsync(to ident.NodeID, body []byte, deadline time.Time, 
 			done(nil, t.failed(to, wire.ErrNotSent, h.refusal()))
 			return
 		} else if !h.isOpen() {
+			retired := t.config.Retired.Digest()
 			t.n.process.Go(func() {
 				t.n.process.Park(func() bool { return h.over })
+				if h.err == nil && t.config.Retired.Digest() != retired { // a retired group may have made the call
+					done(nil, t.failed(to, wire.ErrNotSent, errLost))
+					return
+				}
 				if h.err != nil {
 					done(nil, t.failed(to, wire.ErrNotSent, h.err))
 					return

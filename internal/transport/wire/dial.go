@@ -25,7 +25,7 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 	if h.fleet == 0 && !oneOff {
 		return nil, welcome{}, fmt.Errorf("%w: this node is in no fleet yet", ErrWrongFleet)
 	}
-	unlimited := ctx
+	unlimited, retired := ctx, t.cfg.Retired.Digest()
 	ctx, cancel := context.WithTimeoutCause(ctx, t.cfg.dialTimeout, errDialTimeout)
 	defer cancel()
 	raw, err := t.cfg.Dial(ctx, addr)
@@ -51,10 +51,14 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 		return nil, welcome{}, naming(addr, err)
 	}
 	if differs {
-		if err := t.exchangeRetired(unlimited, conn, false); err != nil {
-			conn.Close()
-			return nil, welcome{}, naming(addr, err)
-		}
+		err = t.exchangeRetired(unlimited, conn, false)
+	}
+	if err == nil && class == Calls && !oneOff && t.cfg.Retired.Digest() != retired {
+		err = errRetiredMeanwhile
+	}
+	if err != nil {
+		conn.Close()
+		return nil, welcome{}, naming(addr, err)
 	}
 	return conn, w, nil
 }

@@ -49,7 +49,14 @@ func TestBothSidesKnowAllRetiredGroupsBeforeTheFirstCall(t *testing.T) {
 		one := open(t, b, 1, newRecorder(), func(c *Config) { c.Retired = here })
 		open(t, b, 2, answersWithList{newRecorder(), there}, func(c *Config) { c.Retired = there })
 		answer, err := one.Call(soon(t), 2, []byte("list"))
-		if string(answer) != c.want || string(here.Bytes()) != c.want || here.merges != c.merges {
+		if c.dialer != c.want { // one of the groups that it has heard of may have made this call
+			wantErr(t, err, ErrNotSent)
+			until(t, "it has connected again", func() bool {
+				answer, err = one.Call(soon(t), 2, []byte("list"))
+				return err == nil
+			})
+		}
+		if string(answer) != c.want || string(here.Bytes()) != c.want || min(here.merges, 1) != c.merges {
 			t.Errorf("%+v: the dialer has %q after %d merges, the acceptor %q: %v", c, here.Bytes(), here.merges, answer, err)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
 
-// A diary is an object that appends texts. Its command ask writes to another diary and notes the reply, and its command
-// sign notes the name that an effect is given.
+// A diary is an object that appends texts. Its command ask writes to another diary and notes the reply, later does so
+// in a minute, and sign writes to the name that an effect is given.
 type diary struct{ Text string }
 
 var (
@@ -30,6 +30,9 @@ var (
 	})
 	askDiary = group.CommandWithMeta(diaries, "ask", func(m group.Meta, _ *diary, other string) (group.None, error) {
 		return group.None{}, group.Ask(m, writeDiary, other, ", asked", noteReply)
+	})
+	askLater = group.CommandWithMeta(diaries, "later", func(m group.Meta, _ *diary, other string) (group.None, error) {
+		return group.None{}, askDiary.Schedule(m, "ask", m.Time.Add(time.Minute), other)
 	})
 	signature = group.Effect(diaries, "signing", func(ctx context.Context, c group.Caller, _ string, _ group.None) error {
 		_, err := writeDiary.Call(ctx, c, group.NameOf(ctx), ", signed")

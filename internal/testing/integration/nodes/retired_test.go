@@ -76,6 +76,50 @@ func TestAReplacedGroupStaysReplacedWithoutAnyHolder(t *testing.T) {
 	})
 }
 
+func TestAReplacedGroupDeliversNoMessagesWhenItsNodesReturn(t *testing.T) {
+	integration.Only(t)
+	withSubscribers(t, func(f *subscribingFleet) {
+		f.addDiary(0, "g", "", 3, fleet.WithPlacement(onSubscribers))
+		f.addDiary(0, "other", "other", 1, fleet.WithPlacement(group.Placement{Require: map[string]string{"node": "n5"}}))
+		r := f.through(0)
+		_, err := askLater.Call(r.Ctx, r.Via, "g", "other")
+		r.Must(err)
+		time.Sleep(time.Second)
+		f.stop(3, 4)
+		time.Sleep(20 * time.Second)
+		f.placeShared(group.Placement{})
+		r.Must(r.Node.Recover(testbed.WithTime(f.T), "g", "g"))
+		time.Sleep(2 * time.Minute)
+		f.expectDiary("other", "other, asked")
+		for _, away := range []int{3, 4} {
+			for _, other := range []int{0, 1, 2, 5} {
+				f.network.Hold(away, other, time.Minute)
+				f.network.Hold(other, away, time.Minute)
+			}
+		}
+		f.open(3, 4) // the timer fires in the old group too
+		time.Sleep(2 * time.Minute)
+		f.expectDiary("other", "other, asked")
+	})
+}
+
+func TestAnObjectThatHasEndedStaysUnlistedInARecoveredCatalog(t *testing.T) {
+	integration.Only(t)
+	withSubscribers(t, func(f *subscribingFleet) {
+		r := f.through(3)
+		r.Has("a", 1, "ann@x")
+		f.emptyHolders()
+		_, err := r.End.Call(r.Ctx, r.Via, "a", group.WithKey("end"))
+		r.Must(err)
+		time.Sleep(5 * time.Second)
+		f.stop(2)
+		f.recoverFromOldCopy()
+		if names, err := r.Node.GroupNames(r.Ctx, "club", group.Filter{}, 10); len(names) > 0 || err != nil {
+			f.Errorf("it lists %v: %v", names, err)
+		}
+	})
+}
+
 func TestAGroupThatWasRemovedWithoutAQuorumStaysRemoved(t *testing.T) {
 	integration.Only(t)
 	withSubscribers(t, func(f *subscribingFleet) {

@@ -55,7 +55,7 @@ func (f *subscribingFleet) open(numbers ...int) {
 			c.Join = []string{f.nodes[0].GossipAddr()}
 		}
 		if i >= 3 {
-			c.Labels = onSubscribers.Require
+			c.Labels = map[string]string{"role": onSubscribers.Require["role"], "node": c.Name}
 		}
 		parts := deps.Node{Holders: 3, Gossip: f.network.Gossip(i), Wire: f.network.Wire(i)}
 		n, err := testbed.OpenWithSmallLog(f.Context(), c, parts)
