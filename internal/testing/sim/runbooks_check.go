@@ -72,7 +72,10 @@ func (r *runbookRun) checkWrites(a *boxAnswer, livesOf map[uint64]boxLife) {
 func (r *runbookRun) checkAnswer(a *boxAnswer, earlier []*boxAnswer) bool {
 	h := r.history
 	if g := h.givenUp[a.Group]; g != nil && a.Ran > g.done {
-		r.blame(a.boxCall, Retired, "%v, although that group was replaced or removed at %.3f s", a, float64(g.done)/1e9)
+		if since, knows := g.knownSince[a.node]; knows && since <= a.began {
+			r.violate(Retired, "%v, although that group was replaced or removed at %.3f s", a, float64(g.done)/1e9)
+		}
+		r.result.Counts[blindAnswers]++
 		return false
 	}
 	for _, before := range slices.Backward(earlier) {

@@ -94,6 +94,8 @@ func (h *boxHistory) mayEnd(r boxReply) {
 type givenUpGroup struct {
 	name        string
 	began, done int64 // when the catalog recorded the attempt, and when the operator was told of its success
+	// knownSince has the nodes that were there then, and those that have met one of these. All of them may get lost.
+	knownSince map[ident.NodeID]int64
 }
 
 // A catalogRecovery may strand groups: neither the new catalog nor any surviving node knows them.
@@ -172,10 +174,27 @@ func (h *boxHistory) forgets(now int64) {
 	}
 }
 
-func (h *boxHistory) groupReplaced(name string, now int64) {
+// groupReplaced records that the operator has recovered or removed the group that had a name.
+func (r *runbookRun) groupReplaced(name string) {
+	for _, g := range r.history.givenUp {
+		if g.name != name || g.done != notYet {
+			continue
+		}
+		g.done, g.knownSince = r.now, make(map[ident.NodeID]int64)
+		for _, m := range r.machines {
+			if !r.blind[m] {
+				g.knownSince[m.node.id] = 0
+			}
+		}
+	}
+}
+
+// tell records that one node has told another one of all groups that were given up.
+func (h *boxHistory) tell(from, to ident.NodeID, now int64) {
 	for _, g := range h.givenUp {
-		if g.name == name {
-			g.done = min(g.done, now)
+		_, knows := g.knownSince[from]
+		if _, knew := g.knownSince[to]; knows && !knew {
+			g.knownSince[to] = now
 		}
 	}
 }

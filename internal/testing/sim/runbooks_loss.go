@@ -184,7 +184,12 @@ func (r *runbookRun) bringBack(l *lostNode) {
 
 // met is called when two nodes have completed a handshake.
 func (r *runbookRun) met(a, b *machine) {
-	if r.blind[a] != r.blind[b] && r.linked(a.node, b.node) {
+	if !r.linked(a.node, b.node) {
+		return // one of them was lost during the handshake
+	}
+	r.history.tell(a.node.id, b.node.id, r.now)
+	r.history.tell(b.node.id, a.node.id, r.now)
+	if r.blind[a] != r.blind[b] {
 		r.logf("runbook: nodes %d and %d have met", a.node.id, b.node.id)
 		delete(r.blind, a)
 		delete(r.blind, b)

@@ -141,7 +141,7 @@ func (r *runbookRun) giveUpGroup(count, name string, do func() error) error {
 	r.logf("runbook: %s: %s: %v", count, name, err)
 	if err == nil {
 		r.result.Counts[count]++
-		r.history.groupReplaced(name, r.now)
+		r.groupReplaced(name)
 	}
 	return err
 }
