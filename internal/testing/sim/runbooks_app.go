@@ -55,7 +55,7 @@ func (r *runbookRun) defineBoxes() *boxApp {
 		Unique().Where(func(b box) bool { return b.Key != "" })
 	write := group.CommandWithMeta(boxes, "write", func(m group.Meta, b *box, w boxWrite) (boxReply, error) {
 		b.Writes = append(b.Writes, w.ID)
-		if w.SetsKey {
+		if w.SetsKey && w.Key != b.Key {
 			b.Key, b.KeyBy = w.Key, w.ID
 		}
 		reply := boxReply{Box: *b, Group: m.Group, Ended: w.Ends, Ran: r.now}

@@ -72,7 +72,7 @@ func (r *runbookRun) checkWrites(a *boxAnswer, livesOf map[uint64]boxLife) {
 func (r *runbookRun) checkAnswer(a *boxAnswer, earlier []*boxAnswer) bool {
 	h := r.history
 	if g := h.givenUp[a.Group]; g != nil && a.Ran > g.done {
-		if since, knows := g.knownSince[a.node]; knows && since <= a.began {
+		if g.isKnownTo(a.boxCall) {
 			r.violate(Retired, "%v, although that group was replaced or removed at %.3f s", a, float64(g.done)/1e9)
 		}
 		r.result.Counts[blindAnswers]++
@@ -82,11 +82,16 @@ func (r *runbookRun) checkAnswer(a *boxAnswer, earlier []*boxAnswer) bool {
 		if before.ended >= a.began || h.follows(before, a) {
 			continue
 		}
-		if !h.mayIgnore(before, a) {
+		switch {
+		case h.mayIgnore(before, a):
+			h.ignored[before.life()] = true
+		case h.missedReplacement(a):
+			r.result.Counts[blindAnswers]++
+			return false
+		default:
 			r.blame(a.boxCall, Kept, "%v follows %v", a, before)
 			return false
 		}
-		h.ignored[before.life()] = true
 	}
 	return true
 }
@@ -111,8 +116,12 @@ func (h *boxHistory) follows(before, a *boxAnswer) bool {
 
 // mayIgnore reports whether a may ignore the life that before has seen, because a recovery has stranded it.
 func (h *boxHistory) mayIgnore(before, a *boxAnswer) bool {
+	foundAbsent := a.Group == 0 || a.Box.Writes[0] == a.write
 	for _, c := range h.recoveries {
-		if c.strands(before.Group) && a.ended >= c.mayOmit && (before.Ran <= c.done || before.blind) {
+		if foundAbsent && a.ended < c.mayOmit {
+			continue
+		}
+		if c.strands(before.Group) && (before.Ran <= c.done || before.blind) {
 			return before.life() != a.life()
 		}
 	}

@@ -98,6 +98,11 @@ type givenUpGroup struct {
 	knownSince map[ident.NodeID]int64
 }
 
+func (g *givenUpGroup) isKnownTo(call boxCall) bool {
+	since, knows := g.knownSince[call.node]
+	return knows && since <= call.began
+}
+
 // A catalogRecovery may strand groups: neither the new catalog nor any surviving node knows them.
 type catalogRecovery struct {
 	id          ident.GroupID
@@ -223,6 +228,16 @@ func (h *boxHistory) missedRecovery(call boxCall) bool {
 		}
 	}
 	return len(h.recoveries) > 0 && h.recoveries[0].began <= call.ended
+}
+
+// missedReplacement reports whether the node of an answer had not heard that a group of the name was given up.
+func (h *boxHistory) missedReplacement(a *boxAnswer) bool {
+	for _, g := range h.givenUp {
+		if g.name == a.name && g.done <= a.ended && !g.isKnownTo(a.boxCall) {
+			return true
+		}
+	}
+	return false
 }
 
 // livingThroughout yields the boxes that have certainly lived from one time to another, each with the last answer

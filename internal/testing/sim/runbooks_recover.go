@@ -86,7 +86,7 @@ func (r *runbookRun) recoverGroups(s *fleetview.Status) {
 		return err
 	})
 	for _, p := range s.Problems { // groups that linger are in no list
-		if strings.Contains(p.Command, "group recover") && !slices.Contains(names, p.Thing) {
+		if (p.Kind == "no_leader" || p.Kind == "no_quorum") && !slices.Contains(names, p.Thing) {
 			names = append(names, p.Thing)
 		}
 	}
