@@ -34,6 +34,7 @@ const (
 	Failed                          // the replica was stopped: its data or machine is damaged
 	Missing                         // the node is alive, but does not have the replica, or not yet
 	Unknown                         // the node is alive, but does not say what it has
+	Deleted                         // like Missing, but the node may have deleted it, and does not start it
 )
 
 // Replicas are the replicas of one group, ordered by node.
@@ -52,7 +53,13 @@ func (ctl *Deps) Replicas(ctx context.Context, g *catalog.Group) Replicas {
 				nodes = append(nodes, n.ID)
 			}
 		}
-		return ctl.replicasOn(ctx, g.ID, nodes, func(catalog.Member) bool { return true })
+		found := ctl.replicasOn(ctx, g.ID, nodes, func(catalog.Member) bool { return true })
+		for i := range found {
+			if found[i].State == Missing { // the recovered catalog may have lost the removal, see package reconcile
+				found[i].State = Deleted
+			}
+		}
+		return found
 	}
 	return ctl.replicasOn(ctx, g.ID, nodes, func(m catalog.Member) bool { return slices.Contains(listed, m) })
 }
