@@ -33,8 +33,9 @@ func (r *Router) mayBeRenamed(name string, id ident.GroupID) bool {
 		return false
 	}
 	v := r.Catalog.View()
-	if v == nil {
-		return false
+	if v == nil { // the replicas here have added their routes under the names with which they began
+		_, here := r.Directory.Info(id)
+		return here
 	}
 	if v.ID() != r.Catalog.Group() {
 		return true
