@@ -2,10 +2,12 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
@@ -26,7 +28,31 @@ func (r *Reconciler) tell(ctx context.Context, c catalog.View, do toDo) error {
 	if err != nil {
 		r.Log.Error("the recovered catalog does not know yet which groups this node hosts, so no new group can begin; telling it again", "error", err)
 	}
+	if len(do.ended) > 0 {
+		r.Exec.Background(func(ctx context.Context) { r.reportFinished(ctx, do.ended) })
+	}
 	return err
+}
+
+// reportFinished tells a recovered catalog which ended groups have no effects left, so that their nodes can delete them
+// and can leave. Usually the leader does that, but these groups may never have one again. A failure is repeated when
+// everything is compared the next time.
+func (r *Reconciler) reportFinished(ctx context.Context, ended []ident.GroupID) {
+	ctx, cancel := r.Exec.WithTimeout(ctx, compareAllEvery)
+	defer cancel()
+	err := r.Exec.Each(len(ended), replicastatus.Parallel, func(i int) error {
+		if finished, _ := r.Calls.HasFinished(ctx, ended[i]); !finished { // also if the member cannot be read
+			return nil
+		}
+		_, err := r.Router.Propose(ctx, &catalog.EndGroup{Group: ended[i]})
+		if errors.Is(err, group.ErrNoGroup) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		r.Log.Debug("the recovered catalog does not know yet that ended groups have no effects", "error", err)
+	}
 }
 
 // adopt adds groups to the catalog that this node hosts and the catalog does not know.

@@ -48,6 +48,7 @@ type toDo struct {
 	gone    []ident.GroupID  // removed from the fleet since the last look
 	adopt   []engine.Info    // hosted here, and the catalog cannot say whether they exist
 	deleted []ident.GroupID  // listed for this node by a recovered catalog, and perhaps deleted here since
+	ended   []ident.GroupID  // hosted here, and a recovered catalog may keep them for effects that they do not have
 	all     bool             // everything was compared, not only the changes
 	lacks   bool             // see differences
 }
@@ -101,12 +102,18 @@ func (d *differences) compareAll(c catalog.View, now time.Time) toDo {
 		}
 		mayExist := c.MayExist(info.Group) // first, because another node may have the group adopted at any moment
 		g, exists := c.GroupByID(info.Group)
-		if _, ended := c.Ended(info.Group); !exists && ended {
+		if e, ended := c.Ended(info.Group); !exists && ended {
+			if e.Effects && c.ID() != ident.Catalog {
+				do.ended = append(do.ended, info.Group)
+			}
 			continue
 		}
 		// A retired group must not come back. A view with only the head cannot tell whether the catalog lists it.
 		if !exists && mayExist && (c.OnlyHead() || !d.retired.Has(info.Group)) {
 			do.adopt = append(do.adopt, info)
+			if info.Ended() {
+				do.ended = append(do.ended, info.Group)
+			}
 			continue
 		}
 		do.compare(d.node, info.Group, g, exists, info, true)

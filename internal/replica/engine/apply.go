@@ -129,6 +129,19 @@ func (h *Calls) ChangeEffects(ctx context.Context, g ident.GroupID, c effects.Ch
 	return 0, effects.ErrNotLeading
 }
 
+// HasFinished reports whether this node's member has ended, and has no effects left. It loads the member.
+func (h *Calls) HasFinished(ctx context.Context, g ident.GroupID) (finished bool, err error) {
+	m, err := h.loader.loaded(ctx, g)
+	if err != nil {
+		return false, err
+	}
+	err = m.applier.Read(func(*rsm.State) error {
+		finished = m.published().Ended() && !m.applier.Leadership.HasEffects()
+		return nil
+	})
+	return finished, err
+}
+
 // HasEffects reports whether effects of a group are pending, as far as this node's member has applied the log. If a command is
 // being applied, it waits a moment for its end, and then returns true.
 func (h *Calls) HasEffects(g ident.GroupID) bool {
