@@ -20,8 +20,9 @@ import (
 // have changed since. Here nodes tell it of the first, and the leaders of the second.
 
 // tell makes the catalog know all groups that this node hosts.
-func (r *Reconciler) tell(ctx context.Context, c catalog.View, do toDo) error {
-	err := r.adopt(ctx, do.adopt)
+func (r *Reconciler) tell(ctx context.Context, c catalog.View, do toDo, names *formerNames) error {
+	names.follow(c, r.ID)
+	err := r.adopt(ctx, do.adopt, names)
 	if err == nil && do.all && !c.Told(r.ID) {
 		_, err = r.Router.ProposeTo(ctx, c.ID(), &catalog.FinishAdoption{Node: r.ID})
 	}
@@ -56,7 +57,7 @@ func (r *Reconciler) reportFinished(ctx context.Context, ended []ident.GroupID) 
 }
 
 // adopt adds groups to the catalog that this node hosts and the catalog does not know.
-func (r *Reconciler) adopt(ctx context.Context, unknown []engine.Info) error {
+func (r *Reconciler) adopt(ctx context.Context, unknown []engine.Info, names *formerNames) error {
 	return r.Exec.Each(len(unknown), replicastatus.Parallel, func(i int) error {
 		info := unknown[i]
 		spec, hosted := r.Directory.Spec(info.Group)
@@ -67,6 +68,7 @@ func (r *Reconciler) adopt(ctx context.Context, unknown []engine.Info) error {
 		if !hosted || err != nil {
 			return err
 		}
+		spec.Name = names.of(&spec)
 		a := &catalog.AdoptGroup{
 			Group: info.Group, Name: spec.Name, Type: spec.Type, Config: rsm.EncodeConfig(status.Config), FirstConfig: spec.Config, Loaded: spec.Loaded,
 			Created: spec.Created, Members: membersOf(status.Core.Config.All()), Index: status.Core.ConfigIndex, Ended: info.Ended(),
@@ -87,6 +89,32 @@ func (r *Reconciler) adopt(ctx context.Context, unknown []engine.Info) error {
 		r.Events.Add(view.Event{Kind: "group_adopted", Node: r.Name, Group: spec.Name, Detail: "the catalog lost it when it was recovered; group id " + info.Group.String()})
 		return nil
 	})
+}
+
+// formerNames keeps this node's view of a lost catalog until the node has reported its groups. A replica knows only the
+// name with which it began. If that catalog had renamed the group, it must not take the name back from a later group.
+type formerNames struct{ last, former catalog.View }
+
+func (n *formerNames) follow(v catalog.View, node ident.NodeID) {
+	if v == nil {
+		return
+	}
+	if n.last != nil && n.last.ID() < v.ID() {
+		n.former = n.last
+	}
+	if v.Told(node) {
+		n.former = nil
+	}
+	n.last = v
+}
+
+func (n *formerNames) of(spec *engine.Spec) string {
+	if n.former != nil {
+		if g, known := n.former.GroupByID(spec.Group); known {
+			return g.Name
+		}
+	}
+	return spec.Name
 }
 
 // claimName asks a catalog for the name of a group that began with a state, if the replica here shows that it had it.

@@ -104,7 +104,7 @@ func TestHazard107_AnUnreadableMemberFailsSoThatTheCatalogHearsOfIt(t *testing.T
 	r, _, g, data := leadAlone(t, group.Config{SleepAfter: 50 * time.Millisecond, UnloadAfter: time.Millisecond}, func(info engine.Info) bool { return info.Unloaded })
 	data.now.Store(true)
 	info, _ := r.Directory.Info(g)
-	if err := r.adopt(t.Context(), []engine.Info{info}); err == nil {
+	if err := r.adopt(t.Context(), []engine.Info{info}, new(formerNames)); err == nil {
 		t.Error("the catalog was told of members that nobody can read")
 	}
 	for deadline := time.Now().Add(30 * time.Second); info.Failed == nil; info, _ = r.Directory.Info(g) {

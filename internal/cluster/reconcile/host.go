@@ -40,7 +40,9 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 		}
 	}
 	d := differences{node: r.ID, host: r.Directory, retired: r.Control.Retired}
+	var names formerNames
 	for {
+		names.follow(r.Catalog.View(), r.ID)
 		wait := compareAllEvery
 		changed, caughtUp := r.Catalog.Changed(), r.caughtUp.Load()
 		if c := r.Catalog.CurrentView(); c != nil && c.Reaches(floor.last) && d.mayFollow(c) {
@@ -58,7 +60,7 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 			if do.all {
 				r.Router.ForgetUnused(r.Catalog.Current())
 			}
-			told := r.tell(ctx, c, do) // first, because other nodes may wait for it
+			told := r.tell(ctx, c, do, &names) // first, because other nodes may wait for it
 			if floor, err = r.hostAsListed(ctx, c, do, floor); err == nil && confirms {
 				floor, err = r.confirmRecorded(c, floor)
 			}
