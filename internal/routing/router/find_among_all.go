@@ -122,6 +122,9 @@ func (r *Router) askAllNodes(ctx context.Context) error {
 	nodes := slices.DeleteFunc(append(r.Peers.Active(), r.ID), r.isSilent) // each round would wait for them
 	request := rpc.EncodeRequest(rpc.OpFind, slices.Sorted(maps.Keys(replies)))
 	rpc.AskAll(ctx, r.Client, nodes, request, searchTimeout, func(from ident.NodeID, found Found, _ error) {
+		if found.Seen.Catalog < r.Catalog.Group() {
+			return // that node has not heard of a recovery, which may have given its names to other groups
+		}
 		for _, g := range found.Groups {
 			reply := replies[g.Name]
 			if reply != nil && !r.Retired.Has(g.Group) && r.believes(from, g) {

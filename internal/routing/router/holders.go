@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -86,7 +87,7 @@ func (r *Router) AskHolder(ctx context.Context, id ident.NodeID, b []byte, timeo
 			}
 		})
 	})()
-	answer, err := r.Client.AskFor(asking, id, b, timeout)
+	answer, err := r.askFollower(asking, id, b, timeout)
 	switch {
 	case err == nil || errors.Is(err, group.ErrNoGroup):
 		r.lastHolder.Store(uint64(id))
@@ -94,6 +95,23 @@ func (r *Router) AskHolder(ctx context.Context, id ident.NodeID, b []byte, timeo
 		err = fmt.Errorf("node %s is silent: %w", id, rpc.ErrNoAnswer)
 	}
 	return answer, err
+}
+
+// askFollower sends a request to a node only if that follows the same catalog as this one, or a later one. After a
+// recovery, this node may have no view that names the new holders, and a former one may not have heard of the recovery.
+func (r *Router) askFollower(ctx context.Context, id ident.NodeID, b []byte, timeout time.Duration) ([]byte, error) {
+	followed := r.Catalog.Group()
+	if followed != ident.Catalog && r.Catalog.CurrentView() == nil {
+		if known, _ := r.followers.Load(id); known != followed {
+			// The answer is a flag, and the catalog that the other node follows.
+			answer, err := r.Client.Ask(ctx, id, rpc.AppendGroup(nil, rpc.OpGivenUp, ident.GroupID(r.ID), nil))
+			if err != nil || len(answer) < 9 || ident.GroupID(binary.LittleEndian.Uint64(answer[1:])) < followed {
+				return nil, fmt.Errorf("node %s may not know that the catalog was recovered: %w", id, ErrNoTable)
+			}
+			r.followers.Store(id, followed)
+		}
+	}
+	return r.Client.AskFor(ctx, id, b, timeout)
 }
 
 // Records returns at least the wanted records, with everything that was committed before the call.

@@ -90,7 +90,7 @@ func (r *Router) Retry(ctx context.Context, do func(context.Context) ([]byte, er
 // a holder, which gets timeout to answer. AtCatalog retries, unless the request is not repeatable and may have been
 // carried out.
 func (r *Router) AtCatalog(ctx context.Context, request []byte, repeatable bool, timeout time.Duration) ([]byte, error) {
-	ask := r.Client.AskFor
+	ask := r.askFollower
 	if repeatable {
 		ask = r.AskHolder
 	}

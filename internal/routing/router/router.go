@@ -96,6 +96,7 @@ type Router struct {
 	loans         loans
 	lastCurrent   atomics.Pointer[catalog.Position]
 	lastHolder    atomic.Uint64 // the node that has last answered for the catalog
+	followers     atomics.Map   // the catalog that each node was seen to follow, see askFollower
 	tickets       atomic.Uint64 // the last number of a forwarded query
 
 	waiters sync.Pool // of *waiter. It is not global, because a channel belongs to its bubble of testing/synctest

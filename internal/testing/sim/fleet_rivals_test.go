@@ -12,7 +12,7 @@ func TestHazard65_OnlyOneOfTwoRecoveriesSucceeds(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	refused := int64(0)
-	for _, seed := range []uint64{7, 15, 23, 175} {
+	for _, seed := range []uint64{87, 167, 247, 295} {
 		p := NewPlan(Fleets, seed, AllFaults, Sound)
 		p.Faults |= Balance
 		p.pace, p.rivals = 2*time.Second, true
