@@ -118,7 +118,7 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 	leaderless := in.leaderless(ctx, c, table, in.minorities.suspects(c, table, in.Peers.Hears))
 	s.GroupsWithoutLeader = len(leaderless)
 	s.GroupsAtRisk = in.risks.count(c, table, in.Peers.Hears)
-	s.ClusterVersion = in.Versions.RulesOf(in.Catalog.Group())
+	s.ClusterVersion = in.Versions.RulesOf(c.ID()) // the member of a recovered catalog may still be empty
 	info, _ := in.Directory.Info(in.Catalog.Group())
 	voters, needed := in.catalogVoters(ctx)
 	s.Catalog = view.Catalog{Leader: ns.Of(table.catalogLeader), Term: info.Term, Voters: append([]string{}, ns.AllOf(needed)...)}
