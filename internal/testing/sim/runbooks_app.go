@@ -87,19 +87,25 @@ func (r *runbookRun) keepCalling(m *machine) {
 		if !r.calling || m.node.gone {
 			return
 		}
-		if m.serves() {
-			m.run(func(p *process, api *fleet.Node) {
-				ctx, cancel := scheduler.WithTimeout(context.Background(), p, 3*time.Second)
-				defer cancel()
-				r.callAnything(ctx, m, api)
-			}, func() {})
-		}
+		r.startCall(m, func(ctx context.Context) { r.callAnything(ctx, m) })
 		r.keepCalling(m)
 	})
 }
 
+// startCall gives a caller three seconds on a machine, if that is running.
+func (r *runbookRun) startCall(m *machine, call func(context.Context)) {
+	if !m.serves() {
+		return
+	}
+	m.run(func(p *process, _ *fleet.Node) {
+		ctx, cancel := scheduler.WithTimeout(context.Background(), p, 3*time.Second)
+		defer cancel()
+		call(ctx)
+	}, func() {})
+}
+
 // callAnything makes one call. It may fail, because the checks only judge answers.
-func (r *runbookRun) callAnything(ctx context.Context, m *machine, api *fleet.Node) {
+func (r *runbookRun) callAnything(ctx context.Context, m *machine) {
 	i, kind := r.random.IntN(boxNames), r.random.IntN(100)
 	switch name := boxName(i); {
 	case kind < 35:
@@ -111,9 +117,7 @@ func (r *runbookRun) callAnything(ctx context.Context, m *machine, api *fleet.No
 	case kind < 98:
 		_, _ = r.listBoxes(ctx, m, r.chance(50))
 	default:
-		if s, err := api.Status(ctx); err == nil {
-			r.checkVersion(m, s.ClusterVersion)
-		}
+		r.checkVersion(ctx, m)
 	}
 }
 

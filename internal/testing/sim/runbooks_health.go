@@ -50,7 +50,9 @@ func (r *runbookRun) unready() error {
 	return r.through(present, func(_ context.Context, _ *machine, api *fleet.Node) error { return api.Ready() })
 }
 
-func (r *runbookRun) checkVersion(m *machine, version int) {
+func (r *runbookRun) checkVersion(ctx context.Context, m *machine) {
+	s, _ := m.api.Status(ctx) // after an error, the version is 0
+	version := s.ClusterVersion
 	if version != 0 && version < r.version {
 		r.violate(Versioned, "node %d reports the cluster version %d after %d", m.node.id, version, r.version)
 	}
@@ -171,10 +173,9 @@ func (r *runbookRun) ownersOfKeys(ctx context.Context, m *machine) (map[string][
 
 // useEverything creates a box with a new key, writes to all others, and lists them, through every node.
 func (r *runbookRun) useEverything() error {
-	return r.through(r.machines, func(ctx context.Context, m *machine, api *fleet.Node) error {
-		s, err := api.Status(ctx)
-		r.checkVersion(m, s.ClusterVersion)
-		err = errors.Join(err, r.writeBox(ctx, m, "of-"+m.name, boxWrite{SetsKey: true, Key: m.name}))
+	return r.through(r.machines, func(ctx context.Context, m *machine, _ *fleet.Node) error {
+		r.checkVersion(ctx, m)
+		err := r.writeBox(ctx, m, "of-"+m.name, boxWrite{SetsKey: true, Key: m.name})
 		for i := range boxNames {
 			err = errors.Join(err, r.writeBox(ctx, m, boxName(i), boxWrite{}))
 		}

@@ -228,27 +228,38 @@ func (r *runbookRun) bringBackTheRest() {
 	r.Wait(15 * time.Second)
 }
 
-// failPower stops all nodes at once, and starts them one by one.
+// failPower stops all nodes at once, and starts them one by one. Either the holders or the survivors come last.
 func (r *runbookRun) failPower() {
+	isLate := pick(r.random, r.holdsCatalog, func(m *machine) bool { return !slices.Contains(r.history.victims, m) })
+	var early, late []*machine
+	for _, i := range r.random.Perm(len(r.machines)) {
+		if m := r.machines[i]; isLate(m) {
+			late = append(late, m)
+		} else {
+			early = append(early, m)
+		}
+	}
+	r.cutPower()
+	r.powerOn(early...)
+	r.Wait(pick(r.random, 0, 8*time.Second))
+	r.powerOn(late...)
+}
+
+func (r *runbookRun) cutPower() {
 	r.logf("runbook: the power fails")
 	r.result.Counts["power failures"]++
 	r.lost = nil
 	r.relink()
-	order := slices.Clone(r.machines)
-	for _, m := range order {
+	for _, m := range r.machines {
 		m.node.away, m.node.disk.powerLost = true, m.node.up
 		r.restart(m.node)
 	}
-	r.random.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
-	late := pick(r.random, r.holdsCatalog, func(m *machine) bool { return !slices.Contains(r.history.victims, m) })
-	for _, turn := range []bool{false, true} {
-		for _, m := range order {
-			if late(m) == turn {
-				m.node.away = false
-				m.node.start()
-				r.Wait(time.Duration(r.about(500 * time.Millisecond)))
-			}
-		}
-		r.Wait(pick(r.random, 0, 8*time.Second))
+}
+
+func (r *runbookRun) powerOn(machines ...*machine) {
+	for _, m := range machines {
+		m.node.away = false
+		m.node.start()
+		r.Wait(time.Duration(r.about(500 * time.Millisecond)))
 	}
 }

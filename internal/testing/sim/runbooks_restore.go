@@ -57,14 +57,18 @@ func (r *runbookRun) restoreMissing() {
 			return true
 		}
 		r.nextStep()
-		o := fleetview.RestoreOptions{KeepExisting: true, AllowDuplicates: true}
-		o.Names = []string{name}
 		return r.command("restore "+name, func(ctx context.Context, api *fleet.Node) error {
-			done, err := api.Restore(ctx, bytes.NewReader(r.saved.file), o)
-			r.result.Counts["groups from backups"] += int64(done.Groups)
-			return err
+			return r.restoreOne(ctx, api, name)
 		}) == nil
 	})
+}
+
+func (r *runbookRun) restoreOne(ctx context.Context, api *fleet.Node, name string) error {
+	o := fleetview.RestoreOptions{KeepExisting: true, AllowDuplicates: true}
+	o.Names = []string{name}
+	done, err := api.Restore(ctx, bytes.NewReader(r.saved.file), o)
+	r.result.Counts["groups from backups"] += int64(done.Groups)
+	return err
 }
 
 // restoreFleet restores the backup into a new fleet, which must have all that was acknowledged before the backup.
