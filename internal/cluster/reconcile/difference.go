@@ -44,6 +44,7 @@ type differences struct {
 type toDo struct {
 	start   []engine.Spec
 	remove  []engine.Info
+	setBack []engine.Spec    // like start, but they may have run here before, and been deleted
 	unfence []*catalog.Group // their member here was fenced for a recovery that is over
 	gone    []ident.GroupID  // removed from the fleet since the last look
 	adopt   []engine.Info    // hosted here, and the catalog cannot say whether they exist
@@ -51,6 +52,8 @@ type toDo struct {
 	ended   []ident.GroupID  // hosted here, and a recovered catalog may keep them for effects that they do not have
 	all     bool             // everything was compared, not only the changes
 	lacks   bool             // see differences
+
+	generation uint64 // of the catalog, see ident.GroupID.Generation
 }
 
 // mayFollow reports whether a view is new enough. The copy that a subscriber's view replaces goes on for a moment. The
@@ -65,7 +68,7 @@ func (d *differences) look(c catalog.View, now time.Time) toDo {
 	if c != d.copy || !complete || !now.Before(d.allAt) {
 		return d.compareAll(c, now)
 	}
-	do := toDo{lacks: d.lacks}
+	do := toDo{lacks: d.lacks, generation: c.ID().Generation()}
 	for _, id := range changed {
 		g, exists := c.GroupByID(id)
 		if _, ended := c.Ended(id); !exists && ended {
@@ -82,7 +85,7 @@ func (d *differences) look(c catalog.View, now time.Time) toDo {
 }
 
 func (d *differences) compareAll(c catalog.View, now time.Time) toDo {
-	do := toDo{all: true, lacks: d.lacks}
+	do := toDo{all: true, lacks: d.lacks, generation: c.ID().Generation()}
 	index, unknown := c.Index(), c.NextGroup() // read these first, so that the next look finds later changes
 	members := d.host.Hosted()
 	missing, others := d.unlike(c, members)
@@ -176,9 +179,19 @@ func (do *toDo) compare(node ident.NodeID, id ident.GroupID, g *catalog.Group, e
 	}
 	if m, ok := catalog.MemberOn(g.Target, node); ok {
 		if !here || info.Member != m.ID {
-			do.start = append(do.start, specOf(g, m))
+			do.add(g, m)
 		}
 	} else if m, ok := catalog.MemberOn(g.Configured(), node); ok && !here {
+		do.add(g, m)
+	}
+}
+
+// add starts a member, unless a former catalog has assigned it, and its removal may have been lost.
+func (do *toDo) add(g *catalog.Group, m catalog.Member) {
+	isFormer := uint64(m.ID) < do.generation && g.NextMember >= do.generation
+	if do.lacks && isFormer {
+		do.setBack = append(do.setBack, specOf(g, m))
+	} else {
 		do.start = append(do.start, specOf(g, m))
 	}
 }

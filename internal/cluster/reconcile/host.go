@@ -189,6 +189,11 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c catalog.View, do toDo, 
 			return floor, err
 		}
 	}
+	for _, spec := range do.setBack {
+		if err := r.Lifecycle.StartSetBack(spec); err != nil && !errors.Is(err, group.ErrUnknownType) {
+			return floor, err
+		}
+	}
 	if len(do.start) > 0 {
 		if err := r.BeforeStart(ctx); err != nil {
 			return floor, err

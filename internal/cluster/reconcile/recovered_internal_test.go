@@ -43,7 +43,7 @@ func TestHazard64_ANodeBelievesNotAllThatARecoveredCatalogSays(t *testing.T) {
 		if len(do.remove) > 0 || len(do.adopt) != 1 || do.adopt[0].Group != lost {
 			t.Errorf("a group that the copy lacks: remove %v, adopt %v", do.remove, do.adopt)
 		}
-		if started := len(do.start) == 1; started == lacks {
+		if started := len(do.start)+len(do.setBack) == 1; started == lacks {
 			t.Errorf("the copy may lack removals: %t; the member of the listed group starts: %t", lacks, started)
 		}
 	}
@@ -55,7 +55,7 @@ func TestHazard64_ANodeBelievesNotAllThatARecoveredCatalogSays(t *testing.T) {
 	g, _ := c.Group("g")
 	apply(c, &catalog.Report{Group: g.ID, Index: 2, Members: g.First(), Confirmed: true})
 	d := differences{node: here, host: host, lacks: true}
-	if do := d.look(c, time.Unix(1, 0)); len(do.start) != 1 {
-		t.Errorf("the group's leader has confirmed the member, and it does not start: %v", do.start)
+	if do := d.look(c, time.Unix(1, 0)); len(do.start) != 0 || len(do.setBack) != 1 {
+		t.Errorf("a confirmed member may have been deleted: start %v, set back %v", do.start, do.setBack)
 	}
 }

@@ -87,6 +87,13 @@ func (h *Lifecycle) DeleteOrphans() error {
 // Start records a member durably and runs it. It does nothing if the member runs already, and returns ErrGroupExists if
 // another member of the group does. A new member that begins with a seed stays unloaded. seed may be nil.
 func (h *Lifecycle) Start(spec Spec, seed *resting.Seed) error {
+	return h.startWith(spec, seed, h.TrustIn(&spec))
+}
+
+// StartSetBack is Start for a member that may have been deleted here. It stays stopped, so the fleet replaces it.
+func (h *Lifecycle) StartSetBack(spec Spec) error { return h.startWith(spec, nil, damage.TrustNone) }
+
+func (h *Lifecycle) startWith(spec Spec, seed *resting.Seed, trust damage.Trust) error {
 	if hosted, ok := h.directory.Info(spec.Group); ok {
 		return sameMember(&spec, hosted.Member)
 	}
@@ -94,7 +101,7 @@ func (h *Lifecycle) Start(spec Spec, seed *resting.Seed) error {
 		return fmt.Errorf("group %q: type %q: %w", spec.Name, spec.Type, group.ErrUnknownType)
 	}
 	h.TellWitness(spec.Group)
-	r, trust := durable.Record{Spec: spec}, h.TrustIn(&spec)
+	r := durable.Record{Spec: spec}
 	if trust == damage.TrustNone && !spec.Group.IsCatalog() {
 		r.Differs = new(damage.SetBackMark)
 	}
