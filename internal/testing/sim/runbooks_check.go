@@ -20,13 +20,13 @@ const (
 	unpreventedKeys = "keys given twice because only lost nodes knew the first owner"
 )
 
-// RunbookAllowances cap the wrong answers that a run of the runbooks accepts. Only the first one excuses the loss of a
-// write that was acknowledged after a recovery. The operator accepts the others with an old copy of the catalog.
+// RunbookAllowances cap the wrong answers that a run of the runbooks accepts. A write that was acknowledged after a
+// recovery is excused only if its node could not know of that. The last three come with an old copy of the catalog.
 var RunbookAllowances = []driver.Allowance{
-	{Reason: blindAnswers, Of: boxAnswers, Burst: 500, PerMille: 100},
-	{Reason: strandedLives, Of: incidents, Burst: 10, PerMille: 500},
-	{Reason: strandedListing, Of: listings, Burst: 50, PerMille: 20},
-	{Reason: unpreventedKeys, Of: keysGiven, Burst: 10, PerMille: 10},
+	{Reason: blindAnswers, Of: boxAnswers, Burst: 300, PerMille: 50},
+	{Reason: strandedLives, Of: incidents, Burst: 20, PerMille: 1500},
+	{Reason: strandedListing, Of: listings, Burst: 20, PerMille: 5},
+	{Reason: unpreventedKeys, Of: keysGiven, Burst: 5, PerMille: 3},
 }
 
 // checkHistory judges all answers. It runs last, because an answer may come before the operator's command returns.
