@@ -164,3 +164,11 @@ func TestHazard87_AGroupIsRemovedOnlyIfItNeverHadAState(t *testing.T) {
 		}
 	}
 }
+
+// A learner that has got nothing yet knows no voters. Operators must be told to give up, and not to wait.
+func TestAReplicaWithoutAStateIsNoMajority(t *testing.T) {
+	found := Replicas{lacking(1, Unreachable), lacking(2, Unreachable), answering(3, 0, consensus.Configuration{})}
+	if _, err := found.Survivor(nil); !strings.Contains(fmt.Sprint(err), "nothing to recover from") {
+		t.Errorf("the refusal is: %v", err)
+	}
+}

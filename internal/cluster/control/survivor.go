@@ -107,8 +107,7 @@ func (s Replicas) Survivor(ns catalog.Names) (Replica, error) {
 			return refuse("node %s leads it: it needs no recovery, only time or a look at its status; a leader without a majority gives up within seconds", ns.Of(c.Node))
 		}
 	}
-	newest, runs := s.newest()
-	if runs {
+	if newest, _ := s.newest(); len(newest.Voters) > 0 { // a replica that waits for its first state knows no voters
 		if there, of, quorum := s.quorum(newest); quorum {
 			if i := slices.IndexFunc(s, func(c Replica) bool { return c.State == Missing }); i >= 0 {
 				return refuse("%d of %d voters are there, which is a majority: it needs no recovery, only time; if node %s never starts its member, stop that node first", there, of, ns.Of(s[i].Node))
