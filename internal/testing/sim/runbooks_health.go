@@ -85,7 +85,8 @@ func (r *runbookRun) finish() {
 	}
 	r.checkNames()
 	r.eventually("the index is wrong", time.Minute, r.fixDuplicates)
-	r.eventually("the fleet is not usable", 10*time.Second, r.useEverything)
+	// The planner takes a minute to cancel the replacement of a lingering group, if a power failure has interrupted it.
+	r.eventually("the fleet is not usable", 70*time.Second, r.useEverything)
 
 	// A wrong answer says more than the trouble that follows from it.
 	later := r.failure
