@@ -118,7 +118,7 @@ func (h *boxHistory) follows(before, a *boxAnswer) bool {
 func (h *boxHistory) mayIgnore(before, a *boxAnswer) bool {
 	foundAbsent := a.Group == 0 || a.Box.Writes[0] == a.write
 	for _, c := range h.recoveries {
-		if foundAbsent && a.ended < c.mayOmit {
+		if foundAbsent && a.ended < c.mayOmit && !h.gaveUpBetween(a.name, c.began, a.ended) {
 			continue
 		}
 		if c.strands(before.Group) && (before.Ran <= c.done || before.blind) {

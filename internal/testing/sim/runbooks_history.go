@@ -210,6 +210,16 @@ func (h *boxHistory) isGivenUp(id ident.GroupID, at int64) bool {
 	return g != nil && g.began <= at
 }
 
+// gaveUpBetween reports whether the operator has begun to recover or remove a group of a name in some period.
+func (h *boxHistory) gaveUpBetween(name string, from, to int64) bool {
+	for _, g := range h.givenUp {
+		if g.name == name && g.began >= from && g.began <= to {
+			return true
+		}
+	}
+	return false
+}
+
 // mayOverlook reports whether the catalog could not know of a group during a call.
 func (h *boxHistory) mayOverlook(id ident.GroupID, call boxCall) bool {
 	return slices.ContainsFunc(h.recoveries, func(c *catalogRecovery) bool {
