@@ -23,7 +23,7 @@ import (
 type journal struct{ Applied []int }
 
 const (
-	resultBytes = 4000
+	resultBytes = 8000 // more than the state and the history of any test, see expectResults
 	journalName = "journal/a"
 	journalTTL  = time.Minute
 )
