@@ -189,11 +189,6 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c catalog.View, do toDo, 
 			return floor, err
 		}
 	}
-	for _, spec := range do.setBack {
-		if err := r.Lifecycle.StartSetBack(spec); err != nil && !errors.Is(err, group.ErrUnknownType) {
-			return floor, err
-		}
-	}
 	if len(do.start) > 0 {
 		if err := r.BeforeStart(ctx); err != nil {
 			return floor, err
@@ -202,6 +197,11 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c catalog.View, do toDo, 
 	// The first members of new groups do not wait for the seeds of the others.
 	joining := slices.DeleteFunc(slices.Clone(do.start), func(s engine.Spec) bool { return s.IsInitial() })
 	err = r.startMembers(slices.DeleteFunc(do.start, func(s engine.Spec) bool { return !s.IsInitial() }), nil)
+	for _, spec := range do.setBack {
+		if failure := r.Lifecycle.StartSetBack(spec); !errors.Is(failure, group.ErrUnknownType) {
+			err = errors.Join(err, failure)
+		}
+	}
 	var seeds map[ident.GroupID]*resting.Seed
 	if sources := r.seedSources(c, joining); len(sources) > 0 {
 		defer r.Lifecycle.ExpectSeeds()()
