@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
@@ -116,6 +117,23 @@ func TestAnObjectThatHasEndedStaysUnlistedInARecoveredCatalog(t *testing.T) {
 		f.recoverFromOldCopy()
 		if names, err := r.Node.GroupNames(r.Ctx, "club", group.Filter{}, 10); len(names) > 0 || err != nil {
 			f.Errorf("it lists %v: %v", names, err)
+		}
+	})
+}
+
+// All connections are open before, so no handshake can bring the news.
+func TestNodesThatMissANoticeHearOfItFromTheOthers(t *testing.T) {
+	integration.Only(t)
+	withSubscribers(t, func(f *subscribingFleet) {
+		f.addShared()
+		time.Sleep(20 * time.Second)
+		const gone = 1000
+		testbed.NoErrors(f.T, testbed.Undoer(f.nodes[5]).Router.Retired.Merge(retired.Notice(gone, time.Now())))
+		time.Sleep(time.Second)
+		for i, n := range f.nodes {
+			if !testbed.Undoer(n).Router.Retired.Has(gone) {
+				f.Errorf("node %d does not know it", i)
+			}
 		}
 	})
 }
