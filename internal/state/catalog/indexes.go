@@ -76,6 +76,7 @@ func (m *Machine) Outdated(x *globalindex.Index, l *globalindex.Layout) bool {
 // An indexView has the global indexes of one state of a copy, so that leaders can read them without its lock.
 type indexView struct {
 	machine  *Machine
+	catalog  ident.GroupID
 	next     ident.GroupID // the state knows all groups below
 	settings map[string]string
 	records  *globalindex.Records
@@ -89,7 +90,7 @@ func (l *Local) viewIndexes() *indexView {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	v, last := &indexView{machine: m, next: ident.GroupID(m.nextGroup)}, atomics.Load(&l.indexes)
+	v, last := &indexView{machine: m, catalog: m.id(), next: ident.GroupID(m.nextGroup)}, atomics.Load(&l.indexes)
 	if m.OnlyHead() { // it was stored before any of the replicas here began
 		v.next = math.MaxUint64
 	}
@@ -110,12 +111,18 @@ func (l *Local) Indexes() *globalindex.Records {
 	return nil
 }
 
-// RecentIndexes is Indexes without a lock. It may lack the changes of the entry that is being applied.
+// RecentIndexes is Indexes for callers that have not caught up. It usually takes no lock, and may lack the changes of
+// the entry that is being applied. It returns nil for the copy of a catalog that was replaced: the shards in that copy
+// may still answer, but they lack all later keys.
 func (l *Local) RecentIndexes() *globalindex.Records {
-	if v := atomics.Load(&l.indexes); v != nil && v.machine == atomics.Load(&l.machine) {
-		return v.records
+	v, followed := atomics.Load(&l.indexes), l.Group()
+	if v == nil || v.machine != atomics.Load(&l.machine) || v.catalog != followed {
+		v = l.viewIndexes()
 	}
-	return l.Indexes()
+	if v == nil || v.catalog != followed {
+		return nil
+	}
+	return v.records
 }
 
 // IndexPolicy returns what an object must follow. It is nil if the copy is older than the group, because it may then lack an index that the group began with.

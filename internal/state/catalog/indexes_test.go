@@ -52,3 +52,15 @@ func TestHazard360_ARenameRetiresTheLayoutsOfBothTypes(t *testing.T) {
 		}
 	}
 }
+
+func TestHazard360_TheIndexesOfAReplacedCatalogAreNotUsed(t *testing.T) {
+	var l Local
+	l.Swap(New())
+	if l.RecentIndexes() == nil {
+		t.Fatal("the node has no indexes before the recovery")
+	}
+	l.Follow(ident.Catalog + 1)
+	if l.RecentIndexes() != nil {
+		t.Error("the node still uses the indexes of the former catalog")
+	}
+}

@@ -17,6 +17,12 @@ var adoptedIndexMutants = []Mutant{
 		Why:      "no simulated fleet with global indexes stays at cluster version 7",
 		CaughtBy: "./fleet -run ^TestHazard360_AKeeperRetires",
 	},
+	{
+		Name: "key-is-claimed-in-a-former-catalog", Hazard: 360, File: "internal/state/catalog/indexes.go", Level: ByTest,
+		Old: "if v == nil || v.catalog != followed {", New: "if v == nil {",
+		Why:      "a write must reach a returning node between its handshake and its first view of the new catalog",
+		CaughtBy: "./internal/state/catalog -run ^TestHazard360_TheIndexesOfAReplacedCatalog",
+	},
 	afterAdoption("index-lacks-adopted-rows", "AnIndexGetsTheRowsOfLateObjects",
 		"state/catalog/command_recover_catalog.go", "m.outdateIndexes(g.Type, at)", "m.outdateIndexes(\"\", at)"),
 	afterAdoption("adoption-leaves-the-index-to-its-keeper", "NoKeyIsFreeUntilAnAdoptedObjectIsIndexed",
