@@ -54,7 +54,7 @@ var operationPages = part{
 		"loss": {{
 			path: "docs/operations/lost-nodes.md",
 			start: "nodes a b c; for g in orders stock; do fleetctl group add $g --type counter -y; done; " +
-				"export FLEET_ADDR=127.0.0.1:7910; settled a b c",
+				"export FLEET_ADDR=127.0.0.1:7910; settled a b c; cd /root; fleetctl backup create tuesday.backup",
 			before: map[string]string{
 				"fleetctl node forget a": "lose a; answer y",
 				"fleetctl catalog recover --dry-run": "rm -r /tmp/fleet/a; nodes a; fleetctl node wait a; " +
