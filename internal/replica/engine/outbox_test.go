@@ -36,12 +36,16 @@ type ring struct {
 // world is what the effects of one test have done.
 type world struct {
 	mu    sync.Mutex
-	done  []string // id and argument
+	began []string // id and argument of each call
+	done  []string // of those that have succeeded
 	fails int      // how many calls fail first
 	block chan struct{}
 }
 
 func (w *world) mail(ctx context.Context, _ group.Caller, id, text string) error {
+	w.mu.Lock()
+	w.began = append(w.began, id+" "+text)
+	w.mu.Unlock()
 	if w.block != nil {
 		select {
 		case <-w.block:
@@ -65,6 +69,14 @@ func (w *world) all() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.done)
+}
+
+// tries returns the calls that have begun with a text. The form of their ID depends on the cluster version, which a new
+// group raises as soon as its leader has heard from the other nodes.
+func (w *world) tries(text string) []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(w.began), func(call string) bool { return !strings.HasSuffix(call, " "+text) })
 }
 
 // tower is a type whose groups ring bells at stated times and write letters.
@@ -263,8 +275,8 @@ func TestAnEffectRunsUntilItSucceeds(t *testing.T) {
 		return n
 	}
 	c.eventually("the letter is written, and no member has it pending", func() bool { return len(w.all()) == 1 && left() == 0 })
-	if got := w.all()[0]; !strings.HasSuffix(got, "-1 dear ana") {
-		t.Errorf("%q was written", got)
+	if tries := w.tries("dear ana"); !slices.Equal(tries, slices.Repeat(w.all(), 3)) {
+		t.Errorf("%q was written after the tries %q", w.all(), tries)
 	}
 }
 
@@ -295,14 +307,15 @@ func TestHazard59_AnEffectSurvivesItsLeader(t *testing.T) {
 	must[group.None](t)(typ.letter.Call(ctx, call, "g1", ring{Key: "ben"}))
 	must[group.None](t)(typ.letter.Call(ctx, call, "g1", ring{Key: "never"}))
 	must[group.None](t)(typ.cancel.Call(ctx, call, "g1", "never"))
+	c.eventually("the first leader begins", func() bool { return len(w.tries("dear ben")) > 0 })
 	first := c.leader(1)
 	c.stop(first)
 	close(w.block)
 	c.eventually("the next leader writes it", func() bool { return len(w.all()) > 0 })
 	c.start(first)
 	for _, got := range w.all() {
-		if !strings.HasSuffix(got, "-1 dear ben") {
-			t.Errorf("%q was written", got)
+		if want := w.tries("dear ben")[0]; got != want {
+			t.Errorf("%q was written, want %q", got, want)
 		}
 	}
 }
