@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
@@ -42,7 +43,11 @@ func (n adminNode) OpenSession(ctx context.Context, q *callstream.Request) (sess
 func (n adminNode) SessionCommand(ctx context.Context, q *callstream.Request) (result []byte, renew bool, err error) {
 	began := n.exec.Now()
 	var place admission.Slot
-	if place, err = n.admit(ctx, began, "command", q.Name, nil, &n.metrics.Command); err == nil {
+	var repeats []group.CallOption
+	if q.Proposed {
+		repeats = []group.CallOption{group.WithCommandID(q.CommandID())}
+	}
+	if place, err = n.admit(ctx, began, "command", q.Name, repeats, &n.metrics.Command); err == nil {
 		result, renew, err = n.router.SessionCommand(ctx, began, q)
 		n.metrics.Command.Observe(n.leave(&place, began, err), err)
 		if !renew { // else the client sends it again at once

@@ -1,10 +1,10 @@
 package fleet
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
@@ -34,9 +34,9 @@ var (
 	ErrSessionExpired = group.ErrSessionExpired
 	// ErrStillNeeded is returned by Shutdown if a node with Config.LeaveOnShutdown could not leave in time. Its data
 	// directory may have the only copy of acknowledged writes.
-	ErrStillNeeded = errors.New("fleet: the node has stopped, but the fleet still needs it")
+	ErrStillNeeded = errortable.ErrStillNeeded
 	// ErrEraseIncomplete is returned by Erase if some nodes have not erased yet. They do so as soon as they can.
-	ErrEraseIncomplete = errors.New("fleet: the erase is incomplete")
+	ErrEraseIncomplete = errortable.ErrEraseIncomplete
 )
 
 // Outcome says what happened to a command whose call failed; see group.OutcomeOf.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/node/machine"
@@ -21,7 +22,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/failurerate"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -284,7 +284,8 @@ func TestErrorsHaveTheirCauses(t *testing.T) {
 		{engine.ErrCommandNotDeployed, failurerate.Build},
 		{fmt.Errorf("%w; last: %w", context.DeadlineExceeded, group.ErrNoMember), failurerate.NoAnswer},
 		{fmt.Errorf("%w; last: %w", context.DeadlineExceeded, applier.ErrBusy), failurerate.Overload},
-		{retryable.Errorf(retryable.ErrDiskFull, "no room"), failurerate.Disk}, {fmt.Errorf(`group "free some space": %w`, group.ErrOverloaded), failurerate.Overload},
+		{errortable.Errorf(errortable.ErrDiskFull, "no room"), failurerate.Disk},
+		{fmt.Errorf(`group "free some space": %w`, group.ErrOverloaded), failurerate.Overload},
 		{group.ErrTooManyKeys, failurerate.Keys}, {errors.New("new"), failurerate.Other},
 	} {
 		err := &group.CallError{Err: c.err}

@@ -3,9 +3,9 @@ package fleet
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/node/adminapi"
 	"github.com/raftfleet/raftfleet/internal/routing/failurerate"
 	"github.com/raftfleet/raftfleet/internal/testing/documents"
@@ -162,89 +163,47 @@ func TestReferenceOfErrorKinds(t *testing.T) {
 	documents.Generated(t, errorsPage, "kinds", documents.Table([]string{"Kind", "Status", "Outcome", "Meaning"}, rows))
 }
 
-type describedError struct {
-	name           string
-	err            error
-	retry, meaning string
+// The table names kinds and causes that belong to higher layers.
+func TestTheErrorTableNamesKnownKindsAndCauses(t *testing.T) {
+	for _, r := range errortable.Rows() {
+		if r.HTTP.Kind != "" && httpapi.NewError(r.HTTP.Kind, "", r.Err).Status == 0 {
+			t.Errorf("%q has the unknown kind %q", r.Err, r.HTTP.Kind)
+		}
+		if r.Cause != errortable.Mistake && !slices.Contains(failurerate.Causes[:], failurerate.Cause(r.Cause)) {
+			t.Errorf("%q has the unknown cause %q", r.Err, r.Cause)
+		}
+	}
 }
 
-var (
-	errorsOfCalls = []describedError{
-		{"group.ErrOverloaded", group.ErrOverloaded, "With backoff", "A queue is full, or a node is short of memory or disk space"},
-		{"group.ErrAborted", group.ErrAborted, "Yes", "An object in the transaction did not answer in time"},
-		{"group.ErrTooManyKeys", group.ErrTooManyKeys, "Later", "The group has reached its limit of idempotency keys"},
-		{"group.ErrTooManySessions", group.ErrTooManySessions, "Later", "Too many processes are sending commands to the group"},
-		{"group.ErrTooManyGroups", group.ErrTooManyGroups, "Later", "The type has reached `MaxGroups` or `MaxLingering`"},
-		{"group.ErrNoGroup", group.ErrNoGroup, "No", "No group has this name"},
-		{"group.ErrNoMember", group.ErrNoMember, "On another node", "A `Local` query found no replica on this node"},
-		{"group.ErrUnknownType", group.ErrUnknownType, "After a deploy", "The type is missing from `Config.Types`"},
-		{"group.ErrUnknownOperation", group.ErrUnknownOperation, "After a deploy", "The type has no such command or query"},
-		{"group.ErrWrongType", group.ErrWrongType, "No", "The operation belongs to a different type than the group"},
-		{"group.ErrInvalidArgument", group.ErrInvalidArgument, "No", "An argument is malformed"},
-		{"group.ErrCommandTooLarge", group.ErrCommandTooLarge, "No", "The command exceeds `MaxCommandBytes`"},
-		{"group.ErrNoJSON", group.ErrNoJSON, "No", "A type that takes raw bytes was called with JSON"},
-		{"group.ErrKeyReused", group.ErrKeyReused, "No", "The idempotency key was used for a different call"},
-		{"group.ErrNoHistory", group.ErrNoHistory, "No", "The past is not known for that time; the code is `no_history`"},
-		{"group.ErrSessionExpired", group.ErrSessionExpired, "Read the state first", "The group no longer knows whether it applied the command"},
-		{"group.ErrResultLost", group.ErrResultLost, "Only with its key", "The command was applied, but its result cannot be delivered"},
-		{"fleet.ErrGroupExists", ErrGroupExists, "No", "A group with this name already exists"},
-		{"fleet.ErrNoArchive", ErrNoArchive, "No", "No archive has this name"},
-		{"fleet.ErrNoNode", ErrNoNode, "No", "No node has this name or ID"},
-		{"fleet.ErrRefused", ErrRefused, "After a fix", "The request could lose data or availability"},
-	}
-	errorsOfOperations = []describedError{
-		{"group.ErrNotFound", group.ErrNotFound, "No", "No command has created the object, or it has ended"},
-		{"group.ErrExists", group.ErrExists, "No", "A command with `CreatesNew` has found its object"},
-		{"group.ErrDuplicate", group.ErrDuplicate, "No", "Another row already has this key or unique index value"},
-		{"group.ErrTableLimit", group.ErrTableLimit, "No", "A row, key or operation exceeds a fixed limit"},
-		{"group.ErrTrimmed", group.ErrTrimmed, "No", "The stream no longer has the next item"},
-		{"group.ErrStreamBroken", group.ErrStreamBroken, "No", "The stream's object has ended, or was restored or recovered"},
-		{"group.ErrTablesFull", group.ErrTablesFull, "Once there is room", "The object's tables have reached `MaxTableBytes`"},
-		{"group.ErrNoMemory", group.ErrNoMemory, "Later", "Tables cannot grow because a node is short of memory"},
-		{"group.ErrNoSpace", group.ErrNoSpace, "Later", "Tables cannot grow because a disk is nearly full"},
-		{"group.ErrIndexNotReady", group.ErrIndexNotReady, "Later", "The index is still being built, has found duplicates, or is partly unavailable"},
-		{"group.ErrTooManyPending", group.ErrTooManyPending, "Later", "The group has too many pending timers or effects"},
-		{"group.ErrTooManyMessages", group.ErrTooManyMessages, "Later", "The group has too many undelivered messages"},
-		{"group.ErrStateTooLarge", group.ErrStateTooLarge, "Once there is room", "The state, or the output of one command, is too large"},
-		{"group.ErrStateMismatch", group.ErrStateMismatch, "After a deploy", "The stored data does not match this application version"},
-		{"group.ErrPanicked", group.ErrPanicked, "After a deploy", "The command or query panicked"},
-		{"group.ErrCannotEncode", group.ErrCannotEncode, "After a deploy", "The new state or the result cannot be encoded"},
-	}
-	// otherErrors have no fixed form in the HTTP API.
-	otherErrors = map[string]string{
-		"group.ErrMemberFailed":    "A replica has stopped because of a panic, repeated crashes or damaged data",
-		"fleet.ErrNoFleet":         "None of the join addresses led to a fleet in time",
-		"fleet.ErrIdentity":        "Another process has this node's identity, or its data directory was rolled back",
-		"fleet.ErrEraseIncomplete": "Some nodes have not erased their files yet, and will do so when they can",
-		"fleet.ErrStillNeeded":     "A node could not leave the fleet in time; keep its data directory",
-		"client.ErrUnreachable":    "The client cannot connect to any node",
-		"client.ErrForbidden":      "The token is invalid, or does not allow the call",
-		"client.ErrClosed":         "The client was closed",
-	}
-)
-
 func TestReferenceOfErrors(t *testing.T) {
-	described := maps.Clone(otherErrors)
+	described := make(map[string]bool)
 	var calls, operations, others [][]string
-	for _, d := range errorsOfCalls {
-		described[d.name] = d.meaning
-		e := adminapi.Classify(&group.CallError{Outcome: group.NotProposed, Err: d.err})
-		calls = append(calls, []string{documents.Code(d.name), strconv.Itoa(e.Status), documents.Code(e.Kind), d.retry, d.meaning})
+	for _, r := range errortable.Rows() {
+		described[r.Name] = true
+		switch name := documents.Code(r.Name); {
+		case r.Name == "":
+		case r.Origin == errortable.Process:
+			others = append(others, []string{name, r.Meaning})
+		case r.Origin == errortable.Fleet:
+			e := adminapi.Classify(&group.CallError{Outcome: group.NotProposed, Err: r.Err})
+			calls = append(calls, []string{name, strconv.Itoa(e.Status), documents.Code(e.Kind), r.Advice, r.Meaning})
+		default:
+			e := adminapi.Classify(errorid.Attach(&group.MachineError{}, errorid.Of(errors.Join(r.Err, errorid.ErrUnapplied))))
+			operations = append(operations, []string{
+				name, strconv.Itoa(e.Status), documents.Code(e.Code), documents.Code(e.Outcome), r.Advice, r.Meaning,
+			})
+		}
 	}
-	for _, d := range errorsOfOperations {
-		described[d.name] = d.meaning
-		e := adminapi.Classify(errorid.Attach(&group.MachineError{}, errorid.Of(errors.Join(d.err, errorid.ErrUnapplied))))
-		operations = append(operations, []string{
-			documents.Code(d.name), strconv.Itoa(e.Status), documents.Code(e.Code), documents.Code(e.Outcome), d.retry, d.meaning,
+	for pkg, pattern := range map[string]string{"group": "../group/*.go", "fleet": "*.go", "client": "client/*.go"} {
+		files, _ := filepath.Glob(pattern)
+		files = slices.DeleteFunc(files, func(file string) bool {
+			return strings.HasSuffix(file, "deprecated.go") || strings.HasSuffix(file, "_test.go")
 		})
-	}
-	for _, name := range slices.Sorted(maps.Keys(otherErrors)) {
-		others = append(others, []string{documents.Code(name), otherErrors[name]})
-	}
-	for pkg, file := range map[string]string{"group": "../group/errors.go", "fleet": "errors.go", "client": "client/client.go"} {
-		for _, name := range declaredIn(t, file, `\t(Err\w+) += `) {
-			if described[pkg+"."+name] == "" && described["group."+name] == "" { // package fleet repeats some errors of package group
-				t.Errorf("describe %s.%s in this file", pkg, name)
+		for _, file := range files {
+			for _, name := range declaredIn(t, file, `(?m)^(?:var |\t)(Err\w+)(?: error)? += `) {
+				if !described[pkg+"."+name] && !described["group."+name] { // package fleet repeats some errors of package group
+					t.Errorf("%s.%s needs a row in package errortable", pkg, name)
+				}
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/txfunc"
@@ -85,9 +86,10 @@ func (t *transaction) call(ctx context.Context, op, group string, body []byte, o
 		return nil, errorid.Attach(&MachineError{Text: string(a.Result)}, errorid.ID(a.Identity))
 	}
 	refusal := &triedRefusal{text: string(a.Result)}
-	for _, known := range []error{ErrInvalidArgument, ErrUnknownOperation, ErrOverloaded, ErrSessionExpired, ErrTooManySessions} {
-		if known.Error() == a.Refusal {
-			refusal.sentinel = known
+	for _, row := range errortable.Rows() {
+		rejects := row.Own == errortable.RejectsCall || row.Own == errortable.RejectsCommand
+		if rejects && row.Err.Error() == a.Refusal {
+			refusal.sentinel = row.Err
 		}
 	}
 	outcome := Final

@@ -6,52 +6,52 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 // Errors of calls. They are usually wrapped in a [CallError].
 var (
 	// ErrNoGroup means that no group has the name.
-	ErrNoGroup = errors.New("no such group: check its name, or add it first")
+	ErrNoGroup = errortable.ErrNoGroup
 	// ErrNoMember means that this node has no replica of the group, and the call asked for one with [Local].
-	ErrNoMember = errors.New("this node hosts no member of the group")
+	ErrNoMember = errortable.ErrNoMember
 	// ErrMemberFailed means that the replica stopped because its machine panicked or killed the process, or its data is damaged.
-	ErrMemberFailed = errors.New("the member has failed: see its reason in the status, fix the cause and restart its node")
+	ErrMemberFailed = errortable.ErrMemberFailed
 	// ErrOverloaded means that a queue is full.
-	ErrOverloaded = errors.New("too many calls are waiting: try again later, with fewer calls at once")
+	ErrOverloaded = errortable.ErrOverloaded
 	// ErrCommandTooLarge means that a command exceeds [Config.MaxCommandBytes].
-	ErrCommandTooLarge = errors.New("the command is too large: split it, or raise the limit")
+	ErrCommandTooLarge = errortable.ErrCommandTooLarge
 	// ErrTooManySessions means that the group has [Config.MaxSessions] sessions and none has expired.
-	ErrTooManySessions = errors.New("the group has too many sessions: call it from fewer nodes, or wait until idle sessions expire")
+	ErrTooManySessions = errortable.ErrTooManySessions
 	// ErrSessionExpired means that the group no longer knows whether the command was applied: its session was idle for
 	// [Config.SessionTTL], or its result was dropped. An earlier attempt may have been applied; this one was not.
-	ErrSessionExpired = errors.New("the session of the command has expired: read the state to see whether it was applied, then send it as a new command")
+	ErrSessionExpired = errortable.ErrSessionExpired
 	// ErrTooManyGroups means that a call would have created a group, and the fleet has [OnDemand].MaxGroups of the type.
-	ErrTooManyGroups = errors.New("the fleet has too many groups of this type: remove some, or raise the type's limit")
+	ErrTooManyGroups = errortable.ErrTooManyGroups
 	// ErrTooManyPending means that a command wants more timers or effects than its group can have.
-	ErrTooManyPending = errors.New("the group has too many pending timers or effects: use more groups, or fewer timers in each")
+	ErrTooManyPending = errortable.ErrTooManyPending
 	// ErrTooManyMessages means that a command sends a message, and its group's backlog is full; see [Operation.Send].
-	ErrTooManyMessages = errors.New("too many messages are not delivered yet: send fewer, and see fleetctl doctor")
+	ErrTooManyMessages = errortable.ErrTooManyMessages
 	// ErrKeyReused means that the group knows the key from another command or transaction; see [WithKey]. Nothing was applied.
-	ErrKeyReused = errors.New("the key was used for another call: give each its own")
+	ErrKeyReused = errortable.ErrKeyReused
 	// ErrTooManyKeys means that the group has as many keys as [Definition.KeepKeys] allows. Nothing was applied.
-	ErrTooManyKeys = errors.New("the group has too many keys: wait until some expire, or raise the limit with KeepKeys")
+	ErrTooManyKeys = errortable.ErrTooManyKeys
 	// ErrAborted means that a group of a transaction did not answer in time. Nothing was applied.
-	ErrAborted = errors.New("the transaction was aborted: try it again")
+	ErrAborted = errortable.ErrAborted
 	// ErrResultLost means that a command or transaction was applied, but its result is too large for a client or a [Reply], or cannot be encoded,
 	// decoded or shown as JSON. Do not send it again. [OutcomeOf] reports Unknown, so that nobody takes it for a failure.
-	ErrResultLost = errors.New("the command was applied, but its result cannot be delivered: read the state")
+	ErrResultLost = errortable.ErrResultLost
 
 	// ErrUnknownType means that a node does not have the group's type in fleet.Config.Types.
-	ErrUnknownType = errors.New("unknown type: add it to Config.Types on all nodes")
+	ErrUnknownType = errortable.ErrUnknownType
 	// ErrWrongType means that the operation belongs to another type than the group.
-	ErrWrongType = errors.New("the operation belongs to another type: check the group's name, or call an operation of the group's type")
+	ErrWrongType = errortable.ErrWrongType
 	// ErrUnknownOperation means that the group's type has no such operation, or that a node runs an older release.
-	ErrUnknownOperation = errors.New("unknown operation: run the same version of the program on all nodes")
+	ErrUnknownOperation = errortable.ErrUnknownOperation
 	// ErrInvalidArgument means that an argument has the wrong form.
-	ErrInvalidArgument = tables.ErrInvalid
+	ErrInvalidArgument = errortable.ErrInvalidArgument
 	// ErrNoJSON means that [CallJSON] was used for a [RawType].
-	ErrNoJSON = errors.New("the type has no JSON form: send bytes instead, or build the type with Define")
+	ErrNoJSON = errortable.ErrNoJSON
 )
 
 // Errors of objects, see [DefineObject]. They come in a [MachineError], as does [ErrTooManyPending] or [ErrTooManyMessages] if the
@@ -59,43 +59,43 @@ var (
 var (
 	// ErrPanicked means that the command or query panicked. If it was the command of a state machine, the error is a [CallError] with the outcome
 	// Unknown instead: the command is in the log, and all calls of the group fail like this until a build can apply it or an operator skips it.
-	ErrPanicked = errors.New("the operation panicked: find its stack in the log of the node that ran it")
+	ErrPanicked = errortable.ErrPanicked
 	// ErrStateTooLarge means that the command would make the object larger than [Definition.MaxStateBytes] allows, or that its result, rows, timers
 	// and effects have more than 7 MiB. If such a command has changed rows, the error also matches [ErrTableLimit], and is an answer like that one.
-	ErrStateTooLarge = errors.New("too large for an object: split it, raise MaxStateBytes, or use group.Define for large states")
+	ErrStateTooLarge = errortable.ErrStateTooLarge
 	// ErrCannotEncode means that the state after the command, or its result, breaks the rules of [Define].
-	ErrCannotEncode = errors.New("the command made a value that cannot be encoded: see group.Define")
+	ErrCannotEncode = errortable.ErrCannotEncode
 	// ErrStateMismatch means that the stored state does not fit the type in the build that was asked. The text names the fields.
-	ErrStateMismatch = tables.ErrMismatch
+	ErrStateMismatch = errortable.ErrStateMismatch
 	// ErrTablesFull means that the tables of an object would exceed [Definition.MaxTableBytes]. Deletes still work. It also matches [ErrTableLimit].
-	ErrTablesFull = tables.ErrFull
+	ErrTablesFull = errortable.ErrTablesFull
 	// ErrNoMemory means that tables cannot grow, because the node of a member has passed its fleet.Config.MemberMemory. Deletes still work.
-	ErrNoMemory = tables.ErrNoMemory
+	ErrNoMemory = errortable.ErrNoMemory
 	// ErrNoSpace means that tables on disk cannot grow, because the volume of a member has less than 2 GiB free, and less than a quarter. Deletes still work.
-	ErrNoSpace = tables.ErrNoSpace
+	ErrNoSpace = errortable.ErrNoSpace
 	// ErrIndexNotReady means that an [Index] or a [GlobalIndex] is not built yet, is unique and has met duplicates, or has a part that is unavailable.
-	ErrIndexNotReady = tables.ErrIndexNotReady
+	ErrIndexNotReady = errortable.ErrIndexNotReady
 )
 
 // Answers of the objects of a type that declares which commands create them. They come in a [MachineError].
 var (
 	// ErrNotFound means that no command has created the object, or that it has ended; see [Operation.Creates].
-	ErrNotFound = errors.New("the object was not found: check its name, or create it first")
+	ErrNotFound = errortable.ErrNotFound
 	// ErrExists means that a command declared with [Operation.CreatesNew] has found its object.
-	ErrExists = errors.New("the object exists already: choose another name")
+	ErrExists = errortable.ErrExists
 )
 
 // Answers of tables and streams. If an operation returns one, errors.Is finds it in the caller's [MachineError].
 var (
 	// ErrDuplicate means that another row has the key, in a unique index or for [Rows.Insert]. The text names the table and the index.
-	ErrDuplicate = tables.ErrDuplicate
+	ErrDuplicate = errortable.ErrDuplicate
 	// ErrTableLimit means that a row, a key or an operation would exceed a limit, see [Table]. The text says which. No retry can succeed, unless the
 	// error also matches [ErrTablesFull].
-	ErrTableLimit = tables.ErrLimit
+	ErrTableLimit = errortable.ErrTableLimit
 	// ErrTrimmed means that a stream no longer has the item that follows a [Position].
-	ErrTrimmed = tables.ErrTrimmed
+	ErrTrimmed = errortable.ErrTrimmed
 	// ErrStreamBroken means that a stream has no item at a [Position], or another one: its object has ended, or was set back by a restore or recovery.
-	ErrStreamBroken = tables.ErrBroken
+	ErrStreamBroken = errortable.ErrStreamBroken
 )
 
 // Outcome says what happened to a command whose call returned an error.
@@ -139,9 +139,11 @@ func OutcomeOf(err error) Outcome {
 		return Final
 	case errors.As(err, &other):
 		return other.Outcome()
-	case matchesAny(err, ErrOverloaded, ErrTooManySessions, ErrTooManyGroups, ErrTooManyKeys, ErrAborted):
+	}
+	switch errortable.OutcomeOf(err) {
+	case errortable.NotProposed:
 		return NotProposed
-	case matchesAny(err, ErrNoGroup, ErrNoMember, ErrUnknownOperation, ErrUnknownType, ErrWrongType, ErrNoJSON, ErrInvalidArgument, ErrCommandTooLarge, ErrKeyReused, ErrNoHistory):
+	case errortable.Final:
 		return Final
 	}
 	return Unknown

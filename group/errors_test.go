@@ -9,6 +9,7 @@ import (
 
 	. "github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 // notSent is an error with an Outcome method, like the errors of the engine.
@@ -58,7 +59,7 @@ func TestIsTemporary(t *testing.T) {
 		{&CallError{Outcome: NotProposed, Err: context.DeadlineExceeded}, true},
 		{&CallError{Outcome: NotProposed, Err: context.Canceled}, false},
 		{&CallError{Outcome: NotProposed, Err: ErrUnknownOperation}, false},
-		{&CallError{Outcome: NotProposed, Err: errorid.Lasting("closed")}, false},
+		{&CallError{Outcome: NotProposed, Err: errortable.ErrClientClosed}, false},
 		{&CallError{Outcome: Unknown, Err: ErrOverloaded}, false},
 		{&CallError{Outcome: Unknown, Err: returned(ErrTooManyPending, errorid.ErrUnapplied)}, false},
 		{ErrAborted, true},

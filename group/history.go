@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
@@ -12,7 +13,7 @@ import (
 // ErrNoHistory means that a query with [AsOf] cannot be answered for its time. The type keeps no history or has [Definition.RefuseAsOf],
 // the time is in the future or before the history begins, an index was not ready then, or the object has since been removed, restored or
 // recovered. The text says which.
-var ErrNoHistory = history.ErrUnknown
+var ErrNoHistory = errortable.ErrNoHistory
 
 // KeepHistory makes each object of the type keep what its commands overwrite, for a window of 1 second to 10 years. Queries can then read the past
 // with [AsOf], and operators can list the changes and rewind the object. An object that ends keeps its history until the window has passed.

@@ -1,6 +1,11 @@
 package group
 
-import "errors"
+import (
+	"errors"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
+)
 
 // HTTPStatus returns the status with which the fleet's own HTTP API answers a call that has returned err. For nil it is
 // 200. known is false, and the status is 500, if err neither is nor wraps an error of a call. That is usually your own
@@ -19,35 +24,29 @@ import "errors"
 // the body whether to retry. HTTPStatus returns 503 if such an error is temporary, and 500 for [ErrPanicked],
 // [ErrStateMismatch] and [ErrCannotEncode], which are bugs of the program.
 func HTTPStatus(err error) (status int, known bool) {
-	call, called := errors.AsType[*CallError](err)
-	_, answered := errors.AsType[*MachineError](err)
-	switch {
-	case err == nil:
+	if err == nil {
 		return 200, true
-	case errors.Is(err, ErrResultLost):
+	}
+	var call errortable.Call
+	failed, called := errors.AsType[*CallError](err)
+	if called {
+		call.Unknown, call.NotProposed = failed.Outcome == Unknown, failed.Outcome == NotProposed
+	}
+	_, call.Answered = errors.AsType[*MachineError](err)
+	form, known := errortable.HTTPOf(err, call)
+	fromCall := called || call.Answered
+	switch {
+	case !known, !fromCall && !errortable.Any(err, isOfThisPackage):
+		return 500, fromCall
+	case !call.Answered || form.Status != 422:
+		return form.Status, true
+	case errortable.Any(err, needsDeploy):
 		return 500, true
-	case matchesAny(err, ErrNoHistory, ErrExists):
-		return 409, true
-	case errors.Is(err, ErrNotFound):
-		return 404, true
-	case answered && matchesAny(err, ErrPanicked, ErrStateMismatch, ErrCannotEncode):
-		return 500, true
-	case answered && IsTemporary(err):
-		return 503, true
-	case answered, errors.Is(err, ErrKeyReused):
-		return 422, true
-	case called && call.Outcome == Unknown, errors.Is(err, ErrSessionExpired):
-		return 504, true
-	case matchesAny(err, ErrNoGroup, ErrUnknownOperation, ErrUnknownType):
-		return 404, true
-	case matchesAny(err, ErrInvalidArgument, ErrWrongType, ErrCommandTooLarge, ErrNoJSON):
-		return 400, true
-	case errors.Is(err, ErrTooManyGroups):
-		return 409, true
-	case matchesAny(err, ErrTooManyKeys, ErrOverloaded):
-		return 429, true
-	case matchesAny(err, ErrNoMember, ErrIndexNotReady), called && call.Outcome == NotProposed:
+	case IsTemporary(err):
 		return 503, true
 	}
-	return 500, called
+	return form.Status, true
 }
+
+func isOfThisPackage(r *errortable.Row) bool { return strings.HasPrefix(r.Name, "group.") }
+func needsDeploy(r *errortable.Row) bool     { return r.Duration == errortable.UntilDeploy }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 )
 
@@ -35,9 +36,10 @@ func (e *MachineError) Error() string {
 
 // Unwrap returns the error that was registered with [Definition.Errors], an error of objects such as [ErrPanicked], or nil.
 func (e *MachineError) Unwrap() error {
-	for _, own := range libraryErrors {
-		if strings.HasSuffix(e.Text, own.Error()) && e.has(own) {
-			return own
+	rows := errortable.Rows()
+	for i := range rows {
+		if r := &rows[i]; r.Matchable() && strings.HasSuffix(e.Text, r.Err.Error()) && e.has(r.Err) {
+			return r.Err
 		}
 	}
 	if e.sentinel != nil {
@@ -57,7 +59,7 @@ func (e *MachineError) Is(target error) bool {
 	if target == history.ErrUnsettled || target == history.ErrAbsent {
 		return e.isInterim(target)
 	}
-	return errors.Is(e.sentinel, target) || slices.Contains(libraryErrors[:], target) && e.has(target) || wrapsRegistered(e.identity, target)
+	return errors.Is(e.sentinel, target) || (isMatchable(target) && e.has(target)) || wrapsRegistered(e.identity, target)
 }
 
 // has reports whether the operation's error matched an error of this package. Answers from before release 5 have only their text.
@@ -91,29 +93,11 @@ type refusedByOperation struct {
 func (e *refusedByOperation) Unwrap() error { return e.error }
 
 func (e *refusedByOperation) Is(target error) bool {
-	return slices.Contains(libraryErrors[:], target) && errorid.In(e).Has(target) || wrapsRegistered(e.identity, target)
+	return (isMatchable(target) && errorid.In(e).Has(target)) || wrapsRegistered(e.identity, target)
 }
 
-// libraryErrors are those that a command can meet.
-var libraryErrors = [...]error{
-	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
-	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
-	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace, ErrTablesFull, ErrNoHistory,
-	ErrNotFound, ErrExists,
-}
-
-func init() {
-	errorid.Declare(map[string]error{
-		"ErrNoGroup": ErrNoGroup, "ErrNoMember": ErrNoMember, "ErrMemberFailed": ErrMemberFailed,
-		"ErrOverloaded": ErrOverloaded, "ErrCommandTooLarge": ErrCommandTooLarge, "ErrTooManySessions": ErrTooManySessions,
-		"ErrSessionExpired": ErrSessionExpired, "ErrTooManyGroups": ErrTooManyGroups, "ErrTooManyPending": ErrTooManyPending,
-		"ErrTooManyMessages": ErrTooManyMessages, "ErrKeyReused": ErrKeyReused, "ErrTooManyKeys": ErrTooManyKeys,
-		"ErrAborted": ErrAborted, "ErrResultLost": ErrResultLost, "ErrUnknownType": ErrUnknownType,
-		"ErrWrongType": ErrWrongType, "ErrUnknownOperation": ErrUnknownOperation, "ErrInvalidArgument": ErrInvalidArgument,
-		"ErrNoJSON": ErrNoJSON, "ErrPanicked": ErrPanicked, "ErrStateTooLarge": ErrStateTooLarge,
-		"ErrCannotEncode": ErrCannotEncode, "ErrStateMismatch": ErrStateMismatch, "ErrTablesFull": ErrTablesFull,
-		"ErrNoMemory": ErrNoMemory, "ErrNoSpace": ErrNoSpace, "ErrIndexNotReady": ErrIndexNotReady,
-		"ErrDuplicate": ErrDuplicate, "ErrTableLimit": ErrTableLimit, "ErrTrimmed": ErrTrimmed,
-		"ErrStreamBroken": ErrStreamBroken, "ErrNoHistory": ErrNoHistory, "ErrNotFound": ErrNotFound, "ErrExists": ErrExists,
-	})
+// isMatchable reports whether target is one of the errors of this package that an operation can pass on.
+func isMatchable(target error) bool {
+	r := errortable.RowOf(target)
+	return r != nil && r.Matchable()
 }

@@ -51,7 +51,8 @@ func AnyMember() CallOption { return reading(calloption.AnyMember, 0) }
 // its argument must be the same. If the command was applied, the call returns its result; if not, it is applied now. If the
 // group no longer knows, the error is [ErrSessionExpired] and nothing is applied.
 //
-// If the object has ended without applying the command, the outcome is [NotProposed]. Then send it without the ID.
+// If the object has ended without applying the command, the error is [ErrNoGroup] with the outcome [NotProposed]. A
+// retry with any outcome other than [Unknown] uses up the ID: to try the command again, send it without the ID.
 func WithCommandID(id CommandID) CallOption {
 	return func(o calloption.Options) calloption.Options { o.CommandID = id; return o }
 }

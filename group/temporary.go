@@ -1,11 +1,11 @@
 package group
 
 import (
-	"context"
 	"errors"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 // IsTemporary reports whether a call that returned err has applied nothing, and the same call can succeed later without a deploy. That is so if
@@ -16,26 +16,18 @@ import (
 // false if the command may have been applied, see [OutcomeOf], and for every error that the command of a state machine has returned,
 // because that command keeps its changes.
 func IsTemporary(err error) bool {
-	if matchesAny(err, lastingErrors...) {
+	if errortable.Any(err, (*errortable.Row).Lasts) {
 		return false
 	}
-	if m, ok := errors.AsType[*MachineError](err); ok && OutcomeOf(err) == Final {
-		if errorid.In(m).Unapplied() {
-			return matchesAny(m, ErrTooManyPending, ErrTooManyMessages, ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded) || lacksRoomInTables(m)
-		}
-		return !m.keepsChanges && lacksRoomInTables(m) // from a query, or from a leader of release 5
+	m, answered := errors.AsType[*MachineError](err)
+	if !answered || OutcomeOf(err) != Final {
+		return OutcomeOf(err) == NotProposed
 	}
-	return OutcomeOf(err) == NotProposed
-}
-
-// lastingErrors need a deploy or a different call. They count even if an error also matches a temporary one.
-var lastingErrors = []error{
-	ErrPanicked, ErrStateMismatch, ErrStateTooLarge, ErrCannotEncode, ErrUnknownType, ErrUnknownOperation, ErrWrongType, ErrNoJSON,
-	ErrInvalidArgument, ErrCommandTooLarge, ErrKeyReused, ErrNoGroup, ErrNoHistory, errorid.ErrLasting, context.Canceled,
-}
-
-func lacksRoomInTables(err error) bool {
-	return matchesAny(err, ErrTablesFull, ErrNoMemory, ErrNoSpace, ErrIndexNotReady)
+	unapplied := errorid.In(m).Unapplied() // queries lack that mark, and so do the commands of release 5
+	return errortable.Any(m, func(r *errortable.Row) bool {
+		changedNothing := unapplied || (r.Origin == errortable.Tables && !m.keepsChanges)
+		return r.Duration == errortable.Temporary && changedNothing
+	})
 }
 
 func matchesAny(err error, targets ...error) bool {

@@ -19,8 +19,8 @@ import (
 // The first result contains every command that was acknowledged before. Results never go back to an older state, and the
 // last one always arrives, also after a change of the leader. In between, a slow receiver gets the newest result and misses
 // others. After an error that the query itself returned, which is a [MachineError], the watch goes on. All other errors end it:
-// [ErrNoGroup] when the group is removed, and the error of ctx. An error that wraps [ErrInvalidArgument] rejects the
-// call itself, so it ends the watch even if the query has returned it.
+// [ErrNoGroup] when the group is removed, and the error of ctx. An error that wraps [ErrInvalidArgument] or
+// [ErrUnknownOperation] rejects the call itself, so it ends the watch even if the query has returned it.
 //
 // If the type is created on demand, see [Definition.OnDemand], the watch does not end with the group. It goes on in the next group of
 // the name. While there is none, it yields the result from the state of a new one, or [ErrNotFound]; see

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -40,7 +41,7 @@ func (c *Client) Query(ctx context.Context, name string, query []byte, opts ...g
 func (c *Client) query(ctx context.Context, name string, query []byte, opts []group.CallOption) ([]byte, error) {
 	k := c.newCall("query", callstream.Query, name, query, opts)
 	return k.run(ctx, func(ctx context.Context) ([]byte, error) {
-		a, err := k.send(ctx, &k.request)
+		a, _, err := k.send(ctx, &k.request, &k.attempts)
 		if err != nil {
 			return nil, err
 		}
@@ -57,14 +58,14 @@ type call struct {
 	leader  ident.NodeID
 	stop    time.Time // when nodes stop trying
 
-	attempts int
+	attempts attempts.Command // decides the outcome
+	id       group.CommandID  // repeats a command that is in doubt
+
+	tries    int
 	rounds   int   // attempts that have failed
 	timeouts int   // attempts that have used up their time
 	node     *node // of the last attempt, if that has failed
 	last     error // of that attempt
-	final    bool  // the error of the call would be the same again
-	// id repeats a command. It counts only while request.Proposed is set.
-	id group.CommandID
 }
 
 func (c *Client) newCall(op string, verb callstream.Verb, name string, body []byte, opts []group.CallOption) *call {
@@ -75,6 +76,7 @@ func (c *Client) newCall(op string, verb callstream.Verb, name string, body []by
 	k := &call{client: c, op: op, request: callstream.Request{Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body, ReadsIdentity: true}}
 	if verb != callstream.Command {
 		k.request.Options.Key, k.request.Options.CommandID = "", group.CommandID{}
+		k.attempts = attempts.Begin(attempts.Plan{Safeguard: attempts.Harmless})
 	}
 	return k
 }
@@ -85,7 +87,7 @@ func (k *call) run(ctx context.Context, do func(context.Context) ([]byte, error)
 		return nil, k.failed(err)
 	}
 	if o := &k.request.Options; o.AsOf != 0 && o.Type == "" && k.request.Verb == callstream.Query { // release 4 could answer with the present state
-		k.final = true
+		k.attempts.On(attempts.RefusedForGood)
 		return nil, k.failed(fmt.Errorf("%w: a client can use AsOf only with the queries of a type", group.ErrInvalidArgument))
 	}
 	now := time.Now()
@@ -114,7 +116,7 @@ func (k *call) checkSize() error {
 	if size <= callstream.MaxRequestBytes {
 		return nil
 	}
-	k.final = true
+	k.attempts.On(attempts.RefusedForGood)
 	return fmt.Errorf("it has %d bytes, and a client sends at most 16 MiB: %w", size, group.ErrCommandTooLarge)
 }
 
@@ -123,11 +125,9 @@ func (k *call) failed(err error) error {
 	if isAnswer(err) {
 		return err
 	}
-	e := &group.CallError{Op: k.op, Group: k.request.Name, Attempts: k.attempts, Outcome: group.NotProposed, Err: err}
-	if k.request.Proposed {
-		e.Outcome, e.CommandID = group.Unknown, k.id
-	} else if k.final {
-		e.Outcome = group.Final
+	e := &group.CallError{Op: k.op, Group: k.request.Name, Attempts: k.tries, Outcome: k.attempts.Outcome(err), Err: err}
+	if k.attempts.Doubtful() {
+		e.CommandID = k.id
 	}
 	return e
 }
@@ -138,42 +138,44 @@ func isAnswer(err error) bool {
 	return ok
 }
 
-// send makes attempts until another one cannot help. If a node has answered with a failure, it returns the answer too.
-func (k *call) send(ctx context.Context, q *callstream.Request) (*callstream.Answer, error) {
+// send makes attempts for as long as the state machine c says Retry, and returns its next step. If a node has answered
+// with a failure, it returns the answer too.
+func (k *call) send(
+	ctx context.Context, q *callstream.Request, c *attempts.Command,
+) (*callstream.Answer, attempts.Step, error) {
 	for {
-		a, err := k.attempt(ctx, q)
-		if a != nil && (a.Failure == nil || !a.Failure.Retry || a.Failure.Renew) {
+		q.Proposed = c.Doubtful()
+		a, step, err := k.attempt(ctx, q, c)
+		if step != attempts.Retry {
 			k.node = nil
-			return a, err
-		}
-		if k.node == nil { // there was nobody to ask
-			return nil, err
+			return a, step, err
 		}
 		if ctx.Err() == nil || a != nil {
 			k.last = err
 		}
 		if err := k.pause(ctx); err != nil {
-			return nil, err
+			return nil, c.On(attempts.DeadlinePassed), err
 		}
 	}
 }
 
 // attempt asks one node, which it notes in k.node. It returns an answer, an error, or both.
-func (k *call) attempt(ctx context.Context, q *callstream.Request) (*callstream.Answer, error) {
+func (k *call) attempt(
+	ctx context.Context, q *callstream.Request, c *attempts.Command,
+) (*callstream.Answer, attempts.Step, error) {
 	zone := k.client.zone
 	if q.Verb == callstream.Query && q.Options.Read == calloption.Local {
 		zone = "" // only the leader is known to have a replica
 	}
 	s, err := k.client.awaitStream(ctx, zone, k.leader, k.node)
-	if k.node = nil; err != nil {
-		k.final = errors.Is(err, ErrForbidden) && ctx.Err() == nil
-		return nil, err
+	if err != nil {
+		return nil, c.On(withoutStream(ctx, err)), err
 	}
 	k.node = s.node
 	left := time.Until(k.stop)
 	if left <= 0 {
 		<-ctx.Done()
-		return nil, ctx.Err()
+		return nil, c.On(attempts.RefusedForNow), ctx.Err()
 	}
 	q.Timeout = min(attemptTimeout<<min(k.timeouts, 3), left)
 	if q.Verb == callstream.Query {
@@ -181,33 +183,37 @@ func (k *call) attempt(ctx context.Context, q *callstream.Request) (*callstream.
 	}
 	answers, err := s.send(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, c.On(attempts.RefusedForNow), err
 	}
-	changes := q.Verb == callstream.Command || q.Verb == callstream.SessionCommand
+	c.On(attempts.Sent)
 	if q.Verb != callstream.Open || k.rounds > 0 {
-		k.attempts++
+		k.tries++
 	}
 	a, err := s.await(ctx, answers, nil)
 	if err != nil {
 		if q.Verb == callstream.Query && s.ctx.Err() == nil {
 			s.cancel(q.Number)
 		}
-		q.Proposed, k.leader = changes, 0
-		return nil, err
+		k.leader = 0
+		return nil, c.On(attempts.NoAnswer), err
 	}
-	a.Doubt(q)
 	k.leader = a.Leader
-	f := a.Failure
-	if f == nil {
-		return a, nil
+	step := a.Judge(q, c)
+	if a.Failure == nil {
+		return a, step, nil
 	}
-	if err = f.Err(); errors.Is(err, context.DeadlineExceeded) {
+	if err = a.Failure.Err(); errors.Is(err, context.DeadlineExceeded) {
 		k.timeouts++
 	}
-	if k.final = f.Outcome == group.Final && !f.Retry; changes && f.Outcome == group.Unknown {
-		q.Proposed = true // f.CommandID does not repeat a call with a key: each of its attempts has another one
+	return a, step, err
+}
+
+// withoutStream returns the event for a call that has found no node to ask.
+func withoutStream(ctx context.Context, err error) attempts.Event {
+	if errors.Is(err, ErrForbidden) && ctx.Err() == nil {
+		return attempts.RefusedForGood
 	}
-	return a, err
+	return attempts.Refused
 }
 
 // pause waits before the next attempt: not after the first one, and then longer each time, up to 250 ms.

@@ -38,20 +38,19 @@ import (
 	"unicode"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
 	"github.com/raftfleet/raftfleet/internal/transport/adminurl"
-	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
 // Errors of calls, beside those of package group. They come in a [group.CallError].
 var (
 	// ErrForbidden means that the token does not allow the call, or that all nodes have refused the token.
-	ErrForbidden = callstream.ErrForbidden
+	ErrForbidden = errortable.ErrForbidden
 	// ErrUnreachable means that the client had no connection to any node. The text has the reason for each address.
-	ErrUnreachable = errors.New("no node can be reached")
+	ErrUnreachable = errortable.ErrUnreachable
 	// ErrClosed means that the client was closed.
-	ErrClosed = errorid.Lasting("the client is closed")
+	ErrClosed = errortable.ErrClientClosed
 )
 
 // Config has the settings of a client. Only Addresses is required.

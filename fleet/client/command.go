@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/data/stray"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -42,16 +43,18 @@ func (c *Client) command(ctx context.Context, name string, command []byte, opts 
 	if o.Transaction {
 		k.op = "transaction"
 	}
-	switch k.id = group.CommandID(o.CommandID); {
-	case o.Transaction && o.Key == "":
-		return k.run(ctx, k.briefly)
-	case !k.id.IsZero():
-		k.request.Proposed = true
-		return k.run(ctx, k.repeat)
-	case o.Key != "":
-		return k.run(ctx, k.withKey)
+	if !o.Transaction && o.Key == "" && group.CommandID(o.CommandID).IsZero() {
+		return k.run(ctx, k.inSession)
 	}
-	return k.run(ctx, k.inSession)
+	k.attempts = attempts.Begin(attempts.Plan{Safeguard: k.request.Safeguard()})
+	switch {
+	case k.attempts.Safeguard() == attempts.GivenID:
+		k.id = o.CommandID
+		return k.run(ctx, k.repeat)
+	case o.Key == "":
+		return k.run(ctx, k.briefly)
+	}
+	return k.run(ctx, k.withKey)
 }
 
 // Commands is like Command for many commands of one group, and returns the result of each in the same order. They may be applied in
@@ -91,12 +94,9 @@ func (c *Client) Commands(ctx context.Context, name string, commands [][]byte, o
 
 // withKey sends a command or transaction that its key makes safe to repeat.
 func (k *call) withKey(ctx context.Context) ([]byte, error) {
-	a, err := k.send(ctx, &k.request)
+	a, _, err := k.send(ctx, &k.request, &k.attempts)
 	if a == nil {
 		return nil, err
-	}
-	if errors.Is(err, group.ErrKeyReused) && !isAnswer(err) { // the earlier attempts were refused too
-		k.request.Proposed = false
 	}
 	if err != nil && k.request.Options.Transaction && a.Failure.Group != "" {
 		k.request.Name = a.Failure.Group // for the error
@@ -116,14 +116,12 @@ func (k *call) briefly(ctx context.Context) ([]byte, error) {
 
 // repeat sends a command with the id that the caller has given.
 func (k *call) repeat(ctx context.Context) ([]byte, error) {
-	a, err := k.send(ctx, &k.request)
+	a, _, err := k.send(ctx, &k.request, &k.attempts)
+	if !k.attempts.KeepsID(err) {
+		k.client.groups.repeated(k.entry, k.id)
+	}
 	if a == nil {
 		return nil, err
-	}
-	if err == nil || isAnswer(err) {
-		k.client.groups.repeated(k.entry, k.id)
-	} else if a.Failure.Outcome == group.NotProposed { // the group has ended without it
-		k.request.Proposed = false
 	}
 	return a.Body, err
 }
@@ -138,19 +136,19 @@ func (k *call) inSession(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 		k.id = q.CommandID()
-		a, err := k.send(ctx, q)
+		a, step, err := k.send(ctx, q, &k.attempts)
 		k.noteAnswer(a)
 		switch {
 		case err == nil:
 			groups.done(s, q.Sequence)
 			return a.Body, nil
-		case a != nil && a.Failure.Renew:
+		case step == attempts.Renew:
 			groups.renew(s, q.Sequence, errors.Is(err, group.ErrSessionExpired))
-			q.Proposed, k.last = false, errors.New(err.Error()) // not the error of the call, so it must not match
+			k.last = errors.New(err.Error()) // not the error of the call, so it must not match
 			if err = k.pause(ctx); err == nil {
 				continue
 			}
-		case q.Proposed && !isAnswer(err) && !errors.Is(err, group.ErrSessionExpired):
+		case k.attempts.KeepsID(err):
 			groups.retain(s, q.Sequence)
 		default:
 			groups.done(s, q.Sequence)
@@ -173,11 +171,13 @@ func (k *call) takeID(ctx context.Context) (*session, error) {
 			open.Body = nil
 			var got callstream.Session
 			var final error
-			a, err := k.send(ctx, &open)
+			opener := attempts.Begin(attempts.Plan{Safeguard: attempts.Harmless})
+			a, step, err := k.send(ctx, &open, &opener)
 			if err == nil {
 				got, created = a.Session, a.Session.Created
-			} else if k.final {
+			} else if step == attempts.Final {
 				final = err
+				k.attempts.On(attempts.RefusedForGood)
 			}
 			if groups.opened(k.entry, got, final); err != nil {
 				return nil, err
@@ -193,7 +193,7 @@ func (k *call) takeID(ctx context.Context) (*session, error) {
 			return nil, ctx.Err()
 		}
 		if waited && opening.final != nil { // the first opening may be older than this call, and than the group
-			k.final = true
+			k.attempts.On(attempts.RefusedForGood)
 			return nil, opening.final
 		}
 	}

@@ -20,7 +20,7 @@ func (c *Client) GroupNames(ctx context.Context, typeName string, f group.Filter
 	k := c.newCall("query", callstream.List, "", nil, nil)
 	k.request.Options.Type, k.request.Filter, k.request.Limit = typeName, f, uint16(limit)
 	_, err = k.run(ctx, func(ctx context.Context) ([]byte, error) {
-		a, err := k.send(ctx, &k.request)
+		a, _, err := k.send(ctx, &k.request, &k.attempts)
 		if err == nil {
 			names = a.Names
 		}

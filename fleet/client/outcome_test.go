@@ -60,6 +60,21 @@ func TestARefusalAfterALostAttemptIsUnknown(t *testing.T) {
 	}
 }
 
+// The session stores the rejection, so it also holds for the attempt whose answer was lost.
+func TestARejectionAfterALostAttemptIsFinal(t *testing.T) {
+	d := group.DefineObject("wallet", func() *int { return new(int) }).OnDemand(group.OnDemand{})
+	ran := make(chan struct{}, 100)
+	touch := group.Command0(d, "touch", func(*int) (int, error) { return 0, nil })
+	reject := group.Command0(d, "reject", func(*int) (int, error) {
+		ran <- struct{}{}
+		return 0, group.ErrInvalidArgument
+	})
+	c := newLossy(t, start(t, 2, func(c *fleet.Config) { c.Types = []group.Type{d} }))
+	is(t, 0)(touch.Call(t.Context(), c, "a"))
+	_, err := loseAnswer(c, func() (int, error) { return reject.Call(t.Context(), c, "a") }, func() { <-ran })
+	fails(t, err, group.ErrInvalidArgument, group.Final)
+}
+
 func TestAResultThatIsTooLargeIsNoFailure(t *testing.T) {
 	d := group.Define("large", func() *int { return new(int) }).OnDemand(group.OnDemand{})
 	grow := group.Command0(d, "grow", func(n *int) ([]byte, error) { *n++; return make([]byte, 64<<20+1), nil })

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/stray"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -59,8 +60,11 @@ func (w *watcher) run(parent context.Context) error {
 				}
 				err = w.pause(ctx)
 			}
-		} else if w.final = errors.Is(err, ErrForbidden) && ctx.Err() == nil; ctx.Err() != nil {
-			w.last = w.client.unreachable()
+		} else {
+			w.attempts.On(withoutStream(ctx, err))
+			if ctx.Err() != nil {
+				w.last = w.client.unreachable()
+			}
 		}
 		switch {
 		case err == nil:
@@ -80,7 +84,7 @@ func (w *watcher) follow(ctx context.Context, s *stream) (again bool, err error)
 	if err != nil {
 		return true, err
 	}
-	w.attempts++
+	w.tries++
 	defer func() {
 		if s.forget(w.request.Number) {
 			s.cancel(w.request.Number)
@@ -99,8 +103,7 @@ func (w *watcher) follow(ctx context.Context, s *stream) (again bool, err error)
 			return true, err
 		case a == nil:
 		case a.EndsWatch():
-			w.final = a.Failure.Outcome == group.Final
-			return a.Failure.Retry, a.Failure.Err()
+			return a.Judge(&w.request, &w.attempts) == attempts.Retry, a.Failure.Err()
 		case !w.tell(a):
 			return false, errLeft
 		}

@@ -307,7 +307,7 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 // askNew runs a query on the state of a new group.
 func (g *Group) askNew(op, name string, query []byte) ([]byte, error) {
 	result, err := program.QueryNew(g.typ, name, g.now, query)
-	return answer(op, name, protocol.EncodeAnswer(result, err, feature.Newest))
+	return queryAnswer(op, name, result, err)
 }
 
 // ask runs a query, and checks it. The caller holds the lock.
@@ -324,7 +324,7 @@ func (g *Group) ask(op, name string, query []byte) ([]byte, error) {
 	} else if before != nil {
 		g.checkAnswer(before, query, result, err)
 	}
-	return answer(op, name, protocol.EncodeAnswer(result, err, feature.Newest))
+	return queryAnswer(op, name, result, err)
 }
 
 // onDemand reports whether a call creates its group if there is none.
@@ -359,10 +359,23 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 // answer returns what a caller gets from a node for an encoded answer. Of an error of the type, only the text and the identity are left.
 func answer(op, name string, encoded []byte) ([]byte, error) {
 	result, err := protocol.DecodeResult(encoded)
-	if _, own := errors.AsType[*group.MachineError](err); err != nil && !own {
-		err = &group.CallError{Op: op, Group: name, Attempts: 1, Outcome: group.OutcomeOf(err), Err: err}
+	return result, forCaller(op, name, err)
+}
+
+// queryAnswer is like answer for what a query has returned.
+func queryAnswer(op, name string, result []byte, err error) ([]byte, error) {
+	if err != nil {
+		return nil, forCaller(op, name, protocol.QueryError(err, feature.Newest))
 	}
-	return result, err
+	return append([]byte{}, result...), nil
+}
+
+// forCaller wraps an error of the group in a CallError, unless it is the operation's own.
+func forCaller(op, name string, err error) error {
+	if _, own := errors.AsType[*group.MachineError](err); err == nil || own {
+		return err
+	}
+	return &group.CallError{Op: op, Group: name, Attempts: 1, Outcome: group.OutcomeOf(err), Err: err}
 }
 
 // name remembers what runs, for messages.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
@@ -50,5 +49,5 @@ func (g *Group) askPast(name string, query []byte, o *calloption.Options) ([]byt
 		return refuse(fmt.Errorf("it did not exist at %s: %w", history.Format(o.AsOf), group.ErrNoGroup))
 	}
 	result, err := program.QueryNew(g.typ, name, at, query)
-	return answer("query", name, protocol.EncodeAnswer(result, err, feature.Newest))
+	return queryAnswer("query", name, result, err)
 }

@@ -2,6 +2,7 @@ package grouptest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/stray"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A watcher is a watch that runs.
@@ -37,6 +37,10 @@ func (g *Group) Watch(ctx context.Context, name string, query []byte, opts ...gr
 		for last := ""; ; {
 			answers, changed, end := g.look(ctx, w, opts)
 			for _, a := range answers {
+				if _, rejected := errors.AsType[*group.CallError](a.err); rejected {
+					end = a.err
+					break
+				}
 				if now := fmt.Sprintf("%q %v", a.result, a.err); now != last {
 					last = now
 					if !yield(a.result, a.err) {
@@ -87,7 +91,7 @@ func (g *Group) unwatch(w *watcher) {
 func (g *Group) showLast(last *rsm.State) {
 	for w := range g.watchers {
 		result, err := last.Query(w.query, feature.Newest)
-		result, err = answer("watch", w.name, protocol.EncodeAnswer(result, err, feature.Newest))
+		result, err = queryAnswer("watch", w.name, result, err)
 		w.last = append(w.last, watched{result, err})
 	}
 }

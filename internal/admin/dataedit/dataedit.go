@@ -13,11 +13,11 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/edit"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 )
 
 const (
@@ -104,7 +104,8 @@ func dryRun(d typedef.Definition, e *relation.Edit) ([]relation.Outcome, error) 
 func encode(c *edit.Command) ([]byte, error) {
 	b, err := c.Encode()
 	if len(b) > edit.MaxBytes {
-		return nil, retryable.Errorf(group.ErrCommandTooLarge, "row 0: its cells have %d bytes, and an edit allows %d MiB for one row or state", len(c.Cells), edit.MaxBytes>>20)
+		return nil, errortable.Errorf(group.ErrCommandTooLarge, "row 0: its cells have %d bytes, and an edit allows "+
+			"%d MiB for one row or state", len(c.Cells), edit.MaxBytes>>20)
 	}
 	return b, err
 }
@@ -129,11 +130,12 @@ func (ed *Editor) send(ctx context.Context, d typedef.Definition, object, key st
 	absent := errors.Is(err, group.ErrNoGroup) || typedef.IsUncreated(err)
 	switch missing := absent && group.OutcomeOf(err) == group.Final && !c.Creates(); {
 	case missing && c.Version != "":
-		return failure(c, retryable.Errorf(group.ErrNoGroup, "row 0: there is no object %q, so %v", object, edit.ErrChanged))
+		return failure(c, errortable.Errorf(group.ErrNoGroup, "row 0: there is no object %q, so %v", object, edit.ErrChanged))
 	case missing && c.Mode == relation.Delete:
 		return relation.Outcome{Unchanged: c.Rows}
 	case missing:
-		return failure(c, retryable.Errorf(group.ErrNoGroup, "row 0: there is no object %q: check its name, or use the mode replace", object))
+		return failure(c, errortable.Errorf(group.ErrNoGroup,
+			"row 0: there is no object %q: check its name, or use the mode replace", object))
 	case err != nil:
 		return failure(c, err)
 	}
@@ -157,6 +159,6 @@ func failure(c *edit.Command, err error) relation.Outcome {
 	p := c.Place(cause.Error())
 	lasts := slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) }) || errors.Is(err, group.ErrInvalidArgument)
 	p.Split = errors.Is(err, group.ErrTableLimit) && !errors.Is(err, group.ErrTablesFull) || errors.Is(err, group.ErrKeyReused)
-	p.Retry = outcome == group.Unknown || !lasts && (outcome == group.NotProposed || retryable.Is(err))
+	p.Retry = outcome == group.Unknown || !lasts && (outcome == group.NotProposed || errortable.IsRefusal(err))
 	return relation.Outcome{Problems: []relation.Problem{p}}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -101,7 +102,7 @@ func (c *Chain) Next() (*Group, error) {
 }
 
 // ErrNoBase is returned if the backup that another one is based on is missing.
-var ErrNoBase = errors.New("the backup that it is based on is missing")
+var ErrNoBase = errortable.ErrNoBaseBackup
 
 func (c *Chain) nextFile() error {
 	from := c.present.Head

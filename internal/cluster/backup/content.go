@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
@@ -257,13 +258,13 @@ const (
 )
 
 // ErrNotBackup is returned for a file that is not a backup, or has a newer format.
-var ErrNotBackup = errors.New("this is not a backup that this program can read")
+var ErrNotBackup = errortable.ErrNotBackup
 
 // ErrRestoring is returned instead of a backup of a fleet that has only a part of its groups back.
 var ErrRestoring = errors.New("the fleet is being restored")
 
 // ErrDamaged is the error of all damage, also if the end is missing.
-var ErrDamaged = errors.New("the backup is damaged")
+var ErrDamaged = errortable.ErrDamagedBackup
 
 // A DamageError says where a backup is damaged. Next can be called again after it: the groups that follow may be intact.
 type DamageError struct {

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 // ErrEncrypted is returned for the states of an encrypted backup, unless a private key fits.
-var ErrEncrypted = errors.New("the backup is encrypted")
+var ErrEncrypted = errortable.ErrEncryptedBackup
 
 // maxSealed is how many bytes are encrypted into one record at most.
 const maxSealed = 1 << 20

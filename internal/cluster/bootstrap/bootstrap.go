@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -40,7 +41,7 @@ import (
 )
 
 // ErrNoFleet is returned when none of the join addresses led to a fleet in time.
-var ErrNoFleet = errors.New("no fleet was found: start more of the nodes that the join list names, and check their addresses")
+var ErrNoFleet = errortable.ErrNoFleet
 
 // Bootstrap brings a node into a fleet: it finds the fleet or creates one with other nodes, and registers this process
 // as the node. While the node runs, Bootstrap keeps its addresses in the catalog up to date, and enters the fleet again

@@ -11,13 +11,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -283,7 +283,8 @@ func (p *placer) withMemory(nodes []placement.Node, replicas int) ([]placement.N
 		return short
 	})
 	if len(nodes) < need {
-		return nil, retryable.Errorf(retryable.ErrMemoryShort, "node %s has no memory to load it now: try again later, or raise its Config.MemberMemory (--member-memory)", p.names.Of(last))
+		return nil, errortable.Errorf(errortable.ErrMemoryShort, "node %s has no memory to load it now: try again "+
+			"later, or raise its Config.MemberMemory (--member-memory)", p.names.Of(last))
 	}
 	return nodes, nil
 }

@@ -10,12 +10,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // ErrNoIndex is the error for a name that neither the fleet nor any build has.
-var ErrNoIndex = fmt.Errorf("%w: there is no such global index", group.ErrInvalidArgument)
+var ErrNoIndex = errortable.ErrNoIndex
 
 // named returns the current record of an index.
 func (s *Service) named(ctx context.Context, typeName, index string) (catalog.View, *globalindex.Index, error) {

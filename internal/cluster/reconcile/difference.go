@@ -74,7 +74,7 @@ func (d *differences) look(c catalog.View, now time.Time) toDo {
 		if _, ended := c.Ended(id); !exists && ended {
 			continue // its member stays, to answer repeated commands
 		}
-		if !exists {
+		if !exists && !c.Partial() { // a subscriber's view also drops a group whose replica has moved away
 			do.gone = append(do.gone, id)
 		}
 		info, here := d.host.Info(id)

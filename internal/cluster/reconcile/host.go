@@ -176,7 +176,7 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c catalog.View, do toDo, 
 			return err
 		}
 		if _, exists := c.GroupByID(info.Group); !exists {
-			r.Router.Forget(info.Name, info.Group)
+			r.Router.ForgetRoute(info.Name, info.Group)
 		}
 		r.Events.Add(view.Event{Kind: "member_removed", Node: r.Name, Group: info.Name, Detail: "this node no longer hosts a member of it"})
 		return nil

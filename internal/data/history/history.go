@@ -20,12 +20,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // ErrUnknown is group.ErrNoHistory.
-var ErrUnknown = errors.New("no history for that time")
+var ErrUnknown = errortable.ErrNoHistory
 
 // The interim answers to a read of the past. The node that asked acts on them, so its caller never sees them. errors.Is also finds them in a
 // group.MachineError. Their identity is derived from their text (see package errorid), so the texts must not change.

@@ -1,22 +1,23 @@
 package tables
 
 import (
-	"errors"
 	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
-// Package group exports and explains these. Their texts travel between nodes.
+// Package group exports and explains these.
 var (
-	ErrDuplicate     = errors.New("another row has this key")
-	ErrIndexNotReady = errors.New("the index is not ready: try again later, and see fleetctl doctor")
-	ErrLimit         = errors.New("beyond a limit of tables: see docs/tables.md")
-	ErrFull          = fmt.Errorf("delete rows, or raise MaxTableBytes: %w", ErrLimit)
-	ErrNoSpace       = errors.New("a node with a member of the group is short of disk space: delete rows, or add space or nodes")
-	ErrNoMemory      = errors.New("a node with a member of the group is short of memory: delete rows, or add memory or nodes")
-	ErrTrimmed       = errors.New("the stream no longer has the items after this position: read the state again, and follow from there")
-	ErrBroken        = errors.New("the stream does not continue this position, since its group has ended or was set back: read the state again, and follow from there")
-	ErrMismatch      = errors.New("the stored object does not fit this build")
-	ErrInvalid       = errors.New("invalid argument")
+	ErrDuplicate     = errortable.ErrDuplicate
+	ErrIndexNotReady = errortable.ErrIndexNotReady
+	ErrLimit         = errortable.ErrTableLimit
+	ErrFull          = errortable.ErrTablesFull
+	ErrNoSpace       = errortable.ErrNoSpace
+	ErrNoMemory      = errortable.ErrNoMemory
+	ErrTrimmed       = errortable.ErrTrimmed
+	ErrBroken        = errortable.ErrStreamBroken
+	ErrMismatch      = errortable.ErrStateMismatch
+	ErrInvalid       = errortable.ErrInvalidArgument
 )
 
 // An Elsewhere is the error of an operation that a leader with another build may serve.

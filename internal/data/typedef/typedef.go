@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/edit"
@@ -117,6 +118,9 @@ type Unreadable struct{ Err error }
 
 func (e *Unreadable) Error() string { return e.Err.Error() }
 func (e *Unreadable) Unwrap() error { return e.Err }
+
+// Is adds the mark without wrapping it, which would change the identity that answers store.
+func (e *Unreadable) Is(target error) bool { return target == errortable.ErrUnreadable }
 
 // Command is what a running command has beside the public fields of its group.Meta. It travels inside the Meta, so it also passes a
 // machine that wraps another.

@@ -9,14 +9,15 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/node/poster"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
-	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -35,6 +36,7 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 		return n.takeReceipts(ctx, q, rights)
 	}
 	if a.Failure = n.accept(ctx, q, rights); a.Failure != nil {
+		a.Doubt(q)
 		return a
 	}
 	var err error
@@ -61,6 +63,10 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 	if err != nil {
 		a.Failure = n.failure(q, err)
 		a.Failure.Renew = renew
+		// With an ID, the router has begun in doubt, and so speaks for all attempts.
+		if q.Proposed && q.Safeguard() != attempts.Key && a.Failure.Outcome != group.Unknown && !a.Failure.Machine {
+			a.Failure.Settled, a.Failure.Retry = true, false
+		}
 	}
 	a.Doubt(q)
 	a.SpellOut(q)
@@ -229,14 +235,13 @@ func (n *Node) failure(q *callstream.Request, err error) *callstream.Failure {
 	case q.OnDemand && n.GroupTypes[q.Options.Type] == nil && errors.Is(err, group.ErrNoGroup) && f.Outcome == group.Final:
 		f = callstream.Refusal(group.NotProposed, n.unknownType(q.Options.Type))
 		f.Retry = true // during a deploy, another node can create the group
-	case f.Outcome == group.Final, errors.Is(err, group.ErrAborted):
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, rpc.ErrClosed), errors.Is(err, rpc.ErrNotActive), n.Live() != nil:
+	case f.Outcome == group.Final, errors.Is(err, group.ErrAborted), f.Identity != "": // the last is an operation's own
+	case n.Live() != nil:
 		f.Retry = true
-	case errors.Is(err, router.ErrYielded):
-		f.Retry = true // it waits in the client, where it takes no room from healthy calls
+	case errortable.RetryOf(err) == errortable.OnlyByNode: // only a command in doubt goes on, to learn its outcome
+		f.Retry = q.Proposed || f.Outcome == group.Unknown
 	default:
-		// A client passes on a refusal for overload as a node does. But it goes on with a command that may have been applied.
-		f.Retry = router.Retriable(err) && (!errors.Is(err, group.ErrOverloaded) || q.Proposed || f.Outcome == group.Unknown)
+		f.Retry = errortable.RetryOf(err) == errortable.OnlyByClient || router.Retriable(err)
 	}
 	return f
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/contents"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 // FollowJSON implements httpapi.Tables.
@@ -52,32 +53,11 @@ func (n *Node) typeToFollow(ctx context.Context, o httpapi.Operation, after grou
 func followError(err error, name string) error {
 	switch {
 	case errors.Is(err, group.ErrTrimmed), errors.Is(err, group.ErrStreamBroken):
-		e := withCode(httpapi.NewError(httpapi.KindNotFound, "read the state again, and follow from its position", err))
-		e.Status = http.StatusGone
+		e := httpapi.NewError(httpapi.KindNotFound, "read the state again, and follow from its position", err)
+		e.Status, e.Code = http.StatusGone, errortable.CodeOf(err)
 		return e
 	case errors.Is(err, group.ErrStateMismatch):
 		return httpapi.NewError(httpapi.KindUnavailable, "finish the deploy or take it back", err)
 	}
 	return callError(err, name)
-}
-
-// apiCodes lets callers over HTTP match the errors of tables.
-var apiCodes = []struct {
-	err  error
-	code string
-}{
-	{group.ErrDuplicate, "duplicate"}, {group.ErrTrimmed, "trimmed"}, {group.ErrStreamBroken, "stream_broken"},
-	{group.ErrStateMismatch, "state_mismatch"}, {group.ErrNoHistory, "no_history"}, {group.ErrTableLimit, "table_limit"},
-	{group.ErrNoMemory, "no_memory"}, {group.ErrNoSpace, "no_space"}, {group.ErrIndexNotReady, "index_not_ready"},
-	{group.ErrNotFound, "not_found"}, {group.ErrExists, "exists"},
-}
-
-func withCode(e *httpapi.Error) *httpapi.Error {
-	for _, c := range apiCodes {
-		if errors.Is(e, c.err) {
-			e.Code = c.code
-			break
-		}
-	}
-	return e
 }

@@ -4,22 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/failurerate"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 )
 
 // Outcomes decides which calls count as failed, and for which group and cause.
@@ -42,7 +40,7 @@ func (o *Outcomes) Count(name string, began time.Time, err error) {
 	}
 	_, own := errors.AsType[*group.MachineError](err)
 	switch {
-	case own && !retryable.Is(err):
+	case own && !errortable.IsRefusal(err):
 		o.Succeeded(name)
 	case !own && IsMistake(err), len(name) > catalog.MaxName, errors.Is(err, rpc.ErrClosed):
 	case errors.Is(err, context.Canceled) && scheduler.Since(o.Exec, began) < gaveUpAfter:
@@ -122,45 +120,20 @@ func (r refusedError) Error() string {
 
 // IsMistake reports whether a healthy fleet would give the same error. A call that is right, but too new for some nodes, is no mistake.
 func IsMistake(err error) bool {
-	return (isAnswer(err) || errors.Is(err, group.ErrKeyReused) || errors.Is(err, group.ErrNoJSON)) && CauseOf(err) != failurerate.Build
+	return isAnswer(err) && CauseOf(err) != failurerate.Build
 }
 
-// causes has the cause of each error. The first match counts: a call that ran out of time also has the error of its last attempt.
-var causes = []struct {
-	err   error
-	cause failurerate.Cause
-}{
-	{group.ErrTooManyPending, failurerate.Pending}, {group.ErrTooManyMessages, failurerate.Messages}, {group.ErrTooManyKeys, failurerate.Keys},
-	{group.ErrTooManyGroups, failurerate.Groups}, {group.ErrTooManySessions, failurerate.Sessions}, {group.ErrStateTooLarge, failurerate.StateSize},
-	{group.ErrTableLimit, failurerate.TableLimit}, {group.ErrIndexNotReady, failurerate.Index}, {group.ErrNoMemory, failurerate.Memory}, {group.ErrNoSpace, failurerate.Disk},
-	{group.ErrPanicked, failurerate.Bug}, {group.ErrCannotEncode, failurerate.Bug},
-	{group.ErrStateMismatch, failurerate.Build}, {engine.ErrCommandNotDeployed, failurerate.Build}, {engine.ErrTypeNotDeployed, failurerate.Build},
-	{group.ErrAborted, failurerate.Transaction}, {retryable.ErrLocked, failurerate.Transaction}, {retryable.ErrDiskFull, failurerate.Disk},
-	{retryable.ErrMemoryShort, failurerate.Memory}, {group.ErrOverloaded, failurerate.Overload},
-	{context.DeadlineExceeded, failurerate.NoAnswer}, {context.Canceled, failurerate.NoAnswer}, {group.ErrMemberFailed, failurerate.NoAnswer},
-}
-
-// CauseOf returns why a call has failed.
-func CauseOf(err error) failurerate.Cause {
-	for _, c := range causes {
-		if errors.Is(err, c.err) {
-			return c.cause
-		}
-	}
-	return failurerate.Other
-}
-
-// mistakes are the errors with which a healthy fleet answers a wrong call.
-var mistakes = []error{
-	group.ErrNoGroup, group.ErrNoMember, group.ErrWrongType, group.ErrUnknownOperation, group.ErrInvalidArgument, group.ErrCommandTooLarge,
-}
+// CauseOf returns why a call has failed. If it ran out of time, the error of its last attempt counts first.
+func CauseOf(err error) failurerate.Cause { return failurerate.Cause(errortable.CauseOf(err)) }
 
 // isAnswer reports whether an error comes from the group's own code or from a mistake of the caller. A call that ran out of time has no answer,
 // whatever its last attempt was told.
 func isAnswer(err error) bool {
-	var own *group.MachineError
-	return errors.As(err, &own) ||
-		!errors.Is(err, context.DeadlineExceeded) && (isArchived(err) || slices.ContainsFunc(mistakes, func(mistake error) bool { return errors.Is(err, mistake) }))
+	if _, own := errors.AsType[*group.MachineError](err); own {
+		return true
+	}
+	wrong := errortable.Any(err, func(r *errortable.Row) bool { return r.Cause == errortable.Mistake })
+	return (wrong || isArchived(err)) && !errors.Is(err, context.DeadlineExceeded)
 }
 
 // isArchived reports whether a call has named an archive. Of catalog.ErrArchived, only ErrRefused and the text arrive from other nodes.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
@@ -73,7 +73,7 @@ func (e *evaluation) postponed(done *trial.Evaluation, item int) error {
 	if it := &e.items[item]; !globalindex.IsUnavailable(err) || it.Kind != protocol.ItemCommand && protocol.KindOf(it) != protocol.RequestCommand {
 		return nil
 	}
-	return fmt.Errorf("group %q: %w", e.member.spec.Name, retryable.Errorf(retryable.ErrLocked, "%v", err))
+	return fmt.Errorf("group %q: %w", e.member.spec.Name, errortable.Errorf(errortable.ErrLocked, "%v", err))
 }
 
 // postpones reports whether postponed refuses any item, or any is contended.
@@ -112,7 +112,7 @@ func (q *proposer) stepAside(e *evaluation, positions []int) {
 				m.host.Calls.offer(m.spec.Group, p)
 			} else {
 				p.Done(nil, fmt.Errorf("group %q: %w",
-					m.spec.Name, retryable.Errorf(retryable.ErrLocked, "%v", globalindex.ErrContended)))
+					m.spec.Name, errortable.Errorf(errortable.ErrLocked, "%v", globalindex.ErrContended)))
 			}
 		}
 	}

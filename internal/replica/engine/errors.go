@@ -4,21 +4,20 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Errors for the engine's callers inside this module. The errors that programs look for are in package group. Packages applier and rsm have more.
 var (
 	// ErrNotLeader is returned when the member that was asked does not lead its group.
-	ErrNotLeader error = protocol.NotProposed("this member does not lead the group")
+	ErrNotLeader = errortable.ErrNotLeader
 	// ErrLeaseOver takes the place of the answer to a query for which Calls.Holds is false. The query can be repeated.
 	ErrLeaseOver = fmt.Errorf("the leader has changed while the query ran: %w", applier.ErrTransferring)
 	// ErrCommandNotDeployed and ErrTypeNotDeployed refuse what only some nodes know.
-	ErrCommandNotDeployed = builds.ErrCommandNotDeployed
-	ErrTypeNotDeployed    = builds.ErrTypeNotDeployed
+	ErrCommandNotDeployed = errortable.ErrCommandNotDeployed
+	ErrTypeNotDeployed    = errortable.ErrTypeNotDeployed
 
 	// ErrTransferAborted is returned when a transfer of leadership did not finish in time, or another member was elected.
 	ErrTransferAborted = handover.ErrAborted

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -14,7 +15,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/queue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
@@ -162,7 +162,7 @@ func (q *proposer) evaluated(
 		return
 	}
 	if len(done.Entry) > reserve.MaxDrawn && m.host.wal.Full() && !m.mayRelease(&e.items[0], len(done.Entry)) { // a small command that frees space may still change much
-		q.RefuseAll(retryable.Errorf(retryable.ErrDiskFull, "group %q: the disk of node %s is full; free some space",
+		q.RefuseAll(errortable.Errorf(errortable.ErrDiskFull, "group %q: the disk of node %s is full; free some space",
 			m.spec.Name, m.host.node))
 		return
 	}

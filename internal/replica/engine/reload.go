@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -20,7 +21,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -56,7 +56,8 @@ func (h *loader) await(g ident.GroupID, w residency.Waiter) {
 			return applier.BusyWith(f.Stays.Name, new(f.Call))
 		case f.Stage == residency.InMemory || bytes == 0:
 		case f.Stage == residency.OnDisk && (serve && h.memory.RefusesLoads(1) || h.memory.RefusesLoads(3)): // calls are refused long before messages are lost
-			return retryable.Errorf(retryable.ErrMemoryShort, "group %q: node %s has no memory to load it now: try again later, or raise its Config.MemberMemory (--member-memory)",
+			return errortable.Errorf(errortable.ErrMemoryShort, "group %q: node %s has no memory to load it now: "+
+				"try again later, or raise its Config.MemberMemory (--member-memory)",
 				f.Stays.Name, h.node)
 		case f.WaitingBytes+bytes > maxQueuedBytes:
 			return fmt.Errorf("group %q: it is being loaded: %w", f.Stays.Name, group.ErrOverloaded)

@@ -2,9 +2,9 @@ package engine
 
 import (
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 )
 
 // overdraws reports whether a command would take too much of the reserve. Reserve.CheckCommand cannot know how many others passed it at the same time.
@@ -40,7 +40,8 @@ func (h *loader) checkElection(g ident.GroupID) error {
 		return nil
 	}
 	if _, u := h.find(g); u != nil && h.directory.infoOf(g, u).Leader == 0 {
-		return retryable.Errorf(retryable.ErrDiskFull, "group %q: a disk is full, and node %s has no memory for another election; free some space", u.Name, h.node)
+		return errortable.Errorf(errortable.ErrDiskFull,
+			"group %q: a disk is full, and node %s has no memory for another election; free some space", u.Name, h.node)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 )
 
 // A Rule says when a command with the argument A and the result R has to wait. V is the result of a query on the same state S.
@@ -171,8 +172,12 @@ func tentative(o calloption.Options) calloption.Options { o.Tentative = true; re
 // inDoubt makes the outcome of a call unknown that fails after a tentative attempt. A client may have sent that attempt twice, and nothing keeps the
 // other copy from being applied while the key is free.
 func inDoubt(name string, err error) error {
-	if group.OutcomeOf(err) != group.NotProposed {
+	c := attempts.Begin(attempts.Plan{Safeguard: attempts.Key, Resumes: true})
+	if group.OutcomeOf(err) == group.Unknown || c.On(attempts.OfAnswer(err)) == attempts.Answer {
 		return err
+	}
+	if _, ran := errors.AsType[*group.MachineError](err); ran {
+		err = errors.New(err.Error()) // or else it would pass for the answer
 	}
 	if call, ok := errors.AsType[*group.CallError](err); ok {
 		err = call.Err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -32,8 +33,7 @@ func TestARequestThatWaitsForALockReturnsToItsLeaderAtOnce(t *testing.T) {
 	leader := cache.Route{Group: 7, Leader: 1, Term: 2}
 	for _, request := range []bool{false, true} {
 		c := commandCall{router: &Router{Health: new(engine.Health), Table: cache.New()}, backoff: backoff{exec: scheduler.System}}
-		c.command.Request = request
-		_ = c.settle(leader, &attempt{err: rpc.ErrNoAnswer, sent: true})
+		c.noteFailure(leader, &calloption.Options{Request: request}, rpc.ErrNoAnswer)
 		if c.backoff.avoids(leader) == request {
 			t.Errorf("a request: %t; it avoids its leader: %t", request, request)
 		}

@@ -10,10 +10,11 @@ import (
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
-	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -73,9 +74,11 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 	g, id := q.Session.Group, q.CommandID()
 	c := commandCall{
 		router: r, name: q.Name, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec, began: began},
-		group: g, prepared: true, repeated: true, borrowed: true, proposed: q.Proposed, created: q.Session.Created && q.Options.OnDemand != nil,
-		creates: q.Options.OnDemand, firstSend: !q.Proposed,
+		session: sessionUse{group: g, slot: foreignSlot}, created: q.Session.Created,
 	}
+	o := calloption.Options{Type: q.Options.Type, Group: q.Options.Group, OnDemand: q.Options.OnDemand}
+	plan := attempts.Plan{Safeguard: attempts.ClientID, Creates: o.OnDemand != nil, Resumes: q.Proposed}
+	c.attempts = attempts.Begin(plan)
 	c.command.Body, c.command.ID, c.command.Slots = q.Body, id, int(q.Slots)
 	if session.IsImplicit(id) && r.sendsOwners() {
 		c.command.Owner = uint32(q.Token)
@@ -86,36 +89,33 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		c.span = span
 		defer func() { end(err) }()
 	}
-	o := calloption.Options{Type: q.Options.Type, Group: q.Options.Group}
-	if !q.Proposed {
-		o.Group = cmp.Or(o.Group, g)
-	} else if route, found, _ := r.knownRoute(q.Name, new(backoff)); found && route.Group < g { // the client knows a later group of the name
-		r.Table.Drop(q.Name, route)
-		r.CatchUpBriefly(ctx)
+	if q.Proposed {
+		r.catchUpWith(ctx, q.Name, g)
 	}
+	var end decision
 	switch now := r.Count(); {
 	case g == 0 || id.Session == 0 || id.Sequence == 0 || q.Slots > session.SessionSlots:
-		err = fmt.Errorf("the command has no valid session: %w", group.ErrInvalidArgument)
+		end = c.refuse(fmt.Errorf("the command has no valid session: %w", group.ErrInvalidArgument))
 	case !q.Proposed && now != 0 && id.Sequence>>callstream.SlotBits > now+maxClientLead:
-		err = fmt.Errorf("the client counts ahead of the fleet's clock: %w", group.ErrSessionExpired)
+		ahead := fmt.Errorf("the client counts ahead of the fleet's clock: %w", group.ErrSessionExpired)
+		end = c.decide(attempts.SessionExpired, ahead)
 	default:
-		result, err = c.run(ctx, o)
-		r.noteRetries(began, q.Name, q.Body, &o, ending{timing.Command, nil, c.tries, c.delayed(began), err})
+		end = c.run(ctx, &o)
+		r.noteRetries(began, q.Name, q.Body, &o, ending{timing.Command, nil, c.tries, c.delayed(began), end.err})
 	}
-	if err == nil {
-		return result, false, nil
-	}
-	if c.group != g { // what another group says about the id does not count
-		c.proposed = c.proposed || q.Proposed
-	}
-	_, answered := errors.AsType[*group.MachineError](err)
-	renew = !c.proposed && !answered && !c.dormant && (errors.Is(err, protocol.ErrEnded) || errors.Is(err, group.ErrSessionExpired) ||
-		errors.Is(err, group.ErrNoGroup) || errors.Is(err, rpc.ErrNobodyToAsk) && !errors.Is(err, context.DeadlineExceeded))
-	if renew {
+	if renew = end.step == attempts.HandBack; renew {
 		r.ForgetRoute(q.Name, g)
-		return nil, true, &group.CallError{Op: "command", Group: q.Name, Outcome: group.NotProposed, Err: err}
+	} else {
+		c.discardEmpty(ctx, &o, end.err)
 	}
-	c.discardEmpty(ctx, q.Options, err)
-	_, err = c.answer(nil, err)
-	return nil, false, err
+	result, err = c.report(end)
+	return result, renew, err
+}
+
+// catchUpWith drops the route of a name if a client knows a later group of it.
+func (r *Router) catchUpWith(ctx context.Context, name string, later ident.GroupID) {
+	if route, found, _ := r.knownRoute(name, new(backoff)); found && route.Group < later {
+		r.Table.Drop(name, route)
+		r.CatchUpBriefly(ctx)
+	}
 }

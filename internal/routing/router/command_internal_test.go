@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 )
 
 // hearsNode2 is the gossip of a node that hears only node 2.
@@ -87,20 +88,10 @@ func TestARequestWithoutASessionAsksTheOnlyMemberAgain(t *testing.T) {
 	w := new(onlyMember)
 	r := routerOn(t, w)
 	x := r.Exec
-	c := commandCall{router: r, name: "g", sessionless: true, deadline: time.Now().Add(time.Minute), backoff: backoff{exec: x}}
+	c := commandCall{router: r, name: "g", deadline: time.Now().Add(time.Minute), backoff: backoff{exec: x}}
+	c.attempts = attempts.Begin(attempts.Plan{Safeguard: attempts.Harmless})
 	c.backoff.note(cache.Route{Group: 7, Leader: 2}, rpc.ErrNoAnswer)
-	if _, err := c.run(t.Context(), calloption.Options{}); w.lookups != 1 || w.commands != 1 {
-		t.Errorf("%d lookups and %d commands, then %v", w.lookups, w.commands, err)
-	}
-}
-
-// The group has forgotten whether it applied an earlier attempt, so another id could apply the command twice.
-func TestHazard42_AProposedCommandEndsWithItsSession(t *testing.T) {
-	for _, proposed := range []bool{false, true} {
-		c := commandCall{proposed: proposed}
-		c.command.ID = group.CommandID{Session: 1, Sequence: 1 << 62}
-		if c.retriable(group.ErrSessionExpired) == proposed {
-			t.Errorf("proposed and repeated under another id: both are %v", proposed)
-		}
+	if end := c.run(t.Context(), new(calloption.Options)); w.lookups != 1 || w.commands != 1 {
+		t.Errorf("%d lookups and %d commands, then %v", w.lookups, w.commands, end.err)
 	}
 }

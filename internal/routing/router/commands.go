@@ -8,12 +8,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 )
 
 // Commands replicates many commands, see fleet.Node.Commands. The call began at the given time of the router's clock. If it is
@@ -43,22 +44,22 @@ func (r *Router) Commands(ctx context.Context, began time.Time, name string, bod
 	case !group.CommandID(o.CommandID).IsZero():
 		endAll(calls, fmt.Errorf("%d commands with the same id: repeat each in a call of its own: %w", len(calls), group.ErrInvalidArgument))
 	case r.isReady(name):
-		r.sendTogether(ctx, calls, o)
+		r.sendTogether(ctx, calls, &o)
 	default:
-		calls[0].goOn(ctx, o) // finds the leader and opens a session, or creates the group
+		calls[0].goOn(ctx, &o) // finds the leader and opens a session, or creates the group
 		if r.Exec.Now().Before(deadline) {
-			r.sendTogether(ctx, calls[1:], o)
+			r.sendTogether(ctx, calls[1:], &o)
 		} else {
 			endAll(calls[1:], context.DeadlineExceeded)
 		}
 	}
 	var open []*oneOfMany
 	for i := range calls {
-		if !calls[i].ended {
+		if !calls[i].step.IsOutcome() {
 			open = append(open, &calls[i])
 		}
 	}
-	_ = r.Exec.Each(len(open), len(open), func(i int) error { open[i].goOn(ctx, o); return nil })
+	_ = r.Exec.Each(len(open), len(open), func(i int) error { open[i].goOn(ctx, &o); return nil })
 	if i := slices.IndexFunc(calls, func(c oneOfMany) bool { return c.delayed(began) || errors.Is(c.err, context.DeadlineExceeded) }); i >= 0 {
 		c := &calls[i] // it stands for the whole batch
 		r.noteRetries(began, name, bodies[i], &o, ending{timing.Command, nil, c.tries, c.delayed(began), c.err})
@@ -66,28 +67,26 @@ func (r *Router) Commands(ctx context.Context, began time.Time, name string, bod
 	results := make([]group.Result[[]byte], len(calls))
 	for i := range calls {
 		c := &calls[i]
-		c.discardEmpty(ctx, o, c.err)
-		results[i].Value, results[i].Err = c.answer(c.result, c.err)
+		c.discardEmpty(ctx, &o, c.err)
+		results[i].Value, results[i].Err = c.report(c.decision)
 	}
 	return results
 }
 
-// oneOfMany is one command of Commands. Once it has ended, it has a result or an error.
+// oneOfMany is one command of Commands. Its decision is zero until it has an outcome.
 type oneOfMany struct {
 	commandCall
-	ended  bool
-	result []byte
-	err    error
+	decision
 }
 
-func (c *oneOfMany) end(result []byte, err error) { c.ended, c.result, c.err = true, result, err }
-
 // goOn makes as many attempts as necessary, for this command alone.
-func (c *oneOfMany) goOn(ctx context.Context, o calloption.Options) { c.end(c.run(ctx, o)) }
+func (c *oneOfMany) goOn(ctx context.Context, o *calloption.Options) { c.decision = c.run(ctx, o) }
 
+// endAll ends commands that have made no attempt.
 func endAll(calls []oneOfMany, err error) {
 	for i := range calls {
-		calls[i].end(nil, err)
+		calls[i].attempts = attempts.Command{} // an ID among the options is a mistake, and repeats nothing
+		calls[i].decision = calls[i].decide(attempts.OfPreparation(err, false), err)
 	}
 }
 
@@ -101,7 +100,7 @@ func (r *Router) isReady(name string) bool {
 }
 
 // sendTogether makes one attempt for each command. It ends those that the group answers.
-func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o calloption.Options) {
+func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o *calloption.Options) {
 	if len(calls) == 0 {
 		return
 	}
@@ -113,14 +112,14 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 	deadline := first.backoff.attemptDeadline(first.deadline)
 	w := r.takeWaiter()
 	got := &answers{all: make([]answer, len(calls)), missing: len(calls), last: w.done}
-	first.limitWait(route, &o)
+	first.limitWait(route, o)
 	sent := 0
 	for ; sent < len(calls); sent++ {
 		c := &calls[sent]
-		if ctx.Err() != nil || c.prepare(ctx, route) != nil {
+		if ctx.Err() != nil || (c.needsID(route) && c.takeID(ctx, route) != nil) {
 			break
 		}
-		c.tries++
+		c.sent()
 		c.command.Timeout = first.command.Timeout
 		if route.Leader == r.ID {
 			r.ProposeHere(route.Group, c.command, tracing.Context{}, got.done(sent))
@@ -145,9 +144,22 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 		default:
 			a = answeredBy(route.Leader, answer.result, answer.err)
 		}
-		if calls[i].settle(route, &a) == nil {
-			calls[i].end(protocol.DecodeResult(a.result))
-		}
+		calls[i].takeFirst(route, o, &a)
+	}
+}
+
+// takeFirst takes the attempt that was made together with others. After a failure, only the doubt that it leaves
+// counts: the command goes on alone, and deals with the error if it meets it again.
+func (c *oneOfMany) takeFirst(route cache.Route, o *calloption.Options, a *attempt) {
+	if a.err == nil {
+		c.decision = c.conclude(c.answered(route, o, a.result))
+		return
+	}
+	c.noteFailure(route, o, a.err)
+	if attempts.OfAttempt(a.err, a.sent, true) == attempts.NoAnswer {
+		c.attempts.On(attempts.NoAnswer)
+	} else {
+		c.attempts.On(attempts.RefusedForNow)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/receipt"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 )
 
 // lastReceiptsTimeout is how long a node that stops waits for its receipts to arrive.
@@ -19,7 +20,7 @@ const lastReceiptsTimeout = 250 * time.Millisecond
 // noteAnswer sends a receipt for a large answer. A command whose ID came from the application or from a client gets
 // none, because its caller may send it again.
 func (c *commandCall) noteAnswer(route cache.Route, answer []byte) {
-	if len(answer) >= receipt.MinBytes && !c.repeated && !c.sessionless {
+	if len(answer) >= receipt.MinBytes && c.attempts.Safeguard() == attempts.OwnID {
 		c.router.SendReceipts(route.Leader, route.Group, []group.CommandID{c.command.ID})
 	}
 }

@@ -2,10 +2,6 @@ package router
 
 import (
 	"testing"
-	"time"
-
-	"github.com/raftfleet/raftfleet/cache"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Two callers may repeat the same command at the same time. Only one of them frees its slot: freed twice, it would be
@@ -20,16 +16,14 @@ func TestOnlyOneRepetitionOwnsTheSlot(t *testing.T) {
 	}
 	s.Retain(id)
 	repeat := func() *commandCall {
-		c := &commandCall{router: r, name: "g", repeated: true}
+		c := &commandCall{router: r, name: "g"}
 		c.command.ID = id
-		if err := c.prepare(t.Context(), cache.Route{Group: 1}); err != nil {
-			t.Fatal(err)
-		}
+		c.resumeID(1)
 		return c
 	}
 	first, second := repeat(), repeat()
-	first.retain()  // gives up
-	second.finish() // gets the answer
+	first.releaseID(true)   // gives up
+	second.releaseID(false) // gets the answer
 	live, _, err := s.Begin()
 	if err != nil {
 		t.Fatal(err)
@@ -43,15 +37,5 @@ func TestOnlyOneRepetitionOwnsTheSlot(t *testing.T) {
 	}
 	if s.Retain(live); !s.Resume(live) {
 		t.Error("a command has lost its slot while it was under way")
-	}
-}
-
-// Hazard 310: a leader drops the copies of a direct transaction that it has, and the caller begins again although another copy is committed.
-func TestHazard310_ARefusalMustCoverAllAttempts(t *testing.T) {
-	for copies, proven := range map[int]bool{1: false, 2: false, 3: true} {
-		c := commandCall{fallBackAt: time.Unix(1, 0), proposed: true, unsettled: 2}
-		if err := c.settle(cache.Route{}, &attempt{result: protocol.Refusal(protocol.StatusDeclined, copies)}); (err == nil) != proven {
-			t.Errorf("%d of 3 copies are refused: %v", copies, err)
-		}
 	}
 }

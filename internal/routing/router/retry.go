@@ -7,12 +7,10 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/cache"
-	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -143,16 +141,8 @@ func Retriable(err error) bool {
 	if _, halted := errors.AsType[haltedError](err); halted {
 		return false
 	}
-	switch {
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, rpc.ErrClosed):
-		return false
-	case errors.Is(err, engine.ErrNotLeader), errors.Is(err, applier.ErrTransferring), errors.Is(err, applier.ErrLeadershipLost),
-		errors.Is(err, group.ErrNoMember), errors.Is(err, engine.ErrStopped), errors.Is(err, group.ErrMemberFailed),
-		errors.Is(err, group.ErrOverloaded), errors.Is(err, sessionclient.ErrNoSession), errors.Is(err, protocol.ErrRemoved), errors.Is(err, rpc.ErrNobodyToAsk),
-		errors.Is(err, wire.ErrNotSent), errors.Is(err, wire.ErrLost), errors.Is(err, rpc.ErrNoAnswer):
-		return true
-	}
-	return false
+	retry := errortable.RetryOf(err)
+	return retry == errortable.Anywhere || retry == errortable.OnlyByNode
 }
 
 // withLast adds the text of the previous round's error, if the call's deadline has cut a lookup short.

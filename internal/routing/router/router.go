@@ -3,7 +3,8 @@
 // Each call finds the leader of its group (locate.go) and goes there (ask.go), or through a third node if the network
 // between the two fails (relay.go). As long as another attempt can help, the call is tried again after a pause
 // (retry.go, backoff.go), unless its leader is only slow (probe.go). A command keeps its id through all attempts, in the session that this node has with the
-// group, so it is applied at most once (command.go, sessions.go). Changes of the catalog are commands too (catalog.go).
+// group, so it is applied at most once (command.go, sessions.go).
+// Package attempts decides its outcome. Changes of the catalog are commands too (catalog.go).
 package router
 
 import (

@@ -3,9 +3,9 @@ package router
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 )
@@ -13,9 +13,6 @@ import (
 // A call over HTTP or from a client holds a part of the node's fixed bounds while it waits. Calls that wait for a frozen node or for a group
 // without a leader would soon fill them. So once a bound is half used, these calls end at the node, and the other half stays free for healthy
 // calls. A client repeats them, so they only wait there instead.
-
-// ErrYielded is the error of a call that has made room.
-var ErrYielded = fmt.Errorf("it has no leader that answers, and too many calls wait at this node: %w", group.ErrOverloaded)
 
 const (
 	// stalledAfter is the number of failed rounds after which a call counts as stalled. Their pauses take about 150 ms together, which is more
@@ -32,7 +29,7 @@ func (b *backoff) yield(ctx context.Context, others int, proposed bool, err erro
 		return nil
 	}
 	if stalled := b.times > 0 || others >= stalledAfter || c.Repeats && others >= repeatedAfter; stalled && c.Crowded() {
-		return ErrYielded
+		return errortable.ErrYielded
 	}
 	return nil
 }

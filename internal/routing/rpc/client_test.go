@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -28,8 +28,9 @@ func TestATimeoutWithinARequestCanBeRetried(t *testing.T) {
 }
 
 func TestOtherNodesAreToldTheKindOfAnOverload(t *testing.T) {
-	full := retryable.Errorf(retryable.ErrDiskFull, "free some space")
-	if _, err := ReadAnswer(1, "", AnswerFor(full)); !errors.Is(err, retryable.ErrDiskFull) || err.Error() != "free some space" {
+	full := errortable.Errorf(errortable.ErrDiskFull, "free some space")
+	if _, err := ReadAnswer(1, "", AnswerFor(full)); !errors.Is(err, errortable.ErrDiskFull) ||
+		err.Error() != "free some space" {
 		t.Errorf("the other node gets %v", err)
 	}
 	if remoteErrors[28] != protocol.ErrDormant || remoteErrors[32] != group.ErrNoHistory {

@@ -1,26 +1,25 @@
 package rpc
 
 import (
-	"errors"
 	"fmt"
 
-	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 // Errors that a request can end with. Those in remoteErrors can also come from another node.
 var (
 	// ErrNotActive is returned by operations that need an active node of a fleet.
-	ErrNotActive = errors.New("this node is not active in a fleet: activate it first")
+	ErrNotActive = errortable.ErrNotActive
 	// ErrNoLeader is the cause when a group had no leader until the call's time was over.
-	ErrNoLeader = errors.New("the group has no leader: see its status for the members that are missing")
+	ErrNoLeader = errortable.ErrNoLeader
 	// ErrNodeInUse is returned by Forget for a node that is alive or still hosts members.
-	ErrNodeInUse = errors.New("the node is in use: drain it first, or force it when it will never return")
+	ErrNodeInUse = errortable.ErrNodeInUse
 	// ErrClosed is returned after Close.
-	ErrClosed = errorid.Lasting("the node is closed")
+	ErrClosed = errortable.ErrNodeClosed
 	// ErrNobodyToAsk is returned while no node can be reached that has the catalog, or what else a request needs.
-	ErrNobodyToAsk = errors.New("no node of the fleet can do this now")
+	ErrNobodyToAsk = errortable.ErrNobodyToAsk
 	// ErrNoAnswer is returned if one attempt was not answered in time. The call may have time for another one.
-	ErrNoAnswer = errors.New("the node did not answer in time")
+	ErrNoAnswer = errortable.ErrNoAnswer
 	// ErrRelayFailed is the ErrNoAnswer of a request that a third node has tried to pass on. It may have been carried out.
 	ErrRelayFailed = fmt.Errorf("%w, also through a relay", ErrNoAnswer)
 	// ErrInterrupted is the ErrNoAnswer of a request whose node stopped while it served it. It may have been carried out.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
@@ -23,7 +24,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
@@ -293,7 +293,7 @@ var remoteErrors = [...]error{
 	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, protocol.ErrEnded, protocol.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
 	group.ErrTooManyGroups,
 	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, protocol.ErrDormant,
-	retryable.ErrDiskFull, retryable.ErrMemoryShort, retryable.ErrLocked, group.ErrNoHistory,
+	errortable.ErrDiskFull, errortable.ErrMemoryShort, errortable.ErrLocked, group.ErrNoHistory,
 	ErrRelayFailed,
 }
 

@@ -9,13 +9,13 @@ import (
 	"sync"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // ErrNoSession is returned by Client.Begin before a session is registered.
-var ErrNoSession error = protocol.NotProposed("no session is registered yet")
+var ErrNoSession = errortable.ErrNoSession
 
 // maxRetained is how many commands of a session can still be repeated after their callers gave up without knowing the
 // outcome.

@@ -5,23 +5,24 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 // Errors of commands, which callers of package fleet get. In addition, an invalid command returns
 // group.ErrInvalidArgument, and a command for a missing group returns group.ErrNoGroup.
 var (
 	// ErrGroupExists is returned for a name that is taken.
-	ErrGroupExists = errors.New("a group of this name exists: remove it first, or use it")
+	ErrGroupExists = errortable.ErrGroupExists
 	// ErrNoArchive is returned when no archive has the name.
-	ErrNoArchive = errors.New("there is no archive of this name: it was not removed with Keep, or the archive was restored or dropped")
+	ErrNoArchive = errortable.ErrNoArchive
 	// ErrArchived is returned when a group would be created on first use and its name has an archive.
 	ErrArchived = fmt.Errorf("the group's state is archived: %w", ErrRefused)
 	// ErrNoNode is returned when no node of the fleet has the name or id.
-	ErrNoNode = errors.New("no such node: see the list of nodes for names and ids")
+	ErrNoNode = errortable.ErrNoNode
 	// ErrLimit is returned when the catalog is full.
 	ErrLimit = errors.New("a limit of the fleet is reached")
 	// ErrRefused is returned for an operation that could lose data or availability, or that was based on an old state.
-	ErrRefused = errors.New("refused")
+	ErrRefused = errortable.ErrRefused
 	// ErrStateMoved is returned when a node is not in the state that a command expects.
 	ErrStateMoved = fmt.Errorf("the node's state has changed: %w", ErrRefused)
 	// ErrPhaseMoved is returned when the removal or recovery that a command belongs to was canceled, or another one has begun.

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -226,6 +226,6 @@ func (e *evaluator) addRequest(it *protocol.Item, action lifecycle.Action) {
 		e.AppendWithoutResult(it, protocol.ItemRequest)
 		return
 	}
-	e.Last.Unheard = isUnheard(&e.request) && !retryable.Is(e.Last.Err)
+	e.Last.Unheard = isUnheard(&e.request) && !errortable.IsRefusal(e.Last.Err)
 	e.AppendResult(*it, &e.Last, answer)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
@@ -130,14 +131,14 @@ func (c *command) applyRequest(it *protocol.Item) (answer []byte, err error) {
 }
 
 // RunCommand implements stage.Runner.
-func (m *machineRequest) RunCommand(command stage.Command) ([]byte, bool, error) {
+func (m *machineRequest) RunCommand(command stage.Command) ([]byte, errortable.Key, error) {
 	if m.token, m.inVain = command.Token, command.InVain; m.token == "" && m.inVain == nil {
 		m.failed = m.run(command.Body)
 	} else {
 		meta := program.WithCommand(*m.currentMeta(), typedef.Command{Outbox: m})
 		m.failed = m.runWith(&meta, m, command.Body)
 	}
-	return m.out.Result, false, m.out.Err
+	return m.out.Result, errortable.Stored, m.out.Err
 }
 
 // EndIfBlank implements stage.Runner. A state machine always has a state.

@@ -24,8 +24,14 @@ type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*listener
 	held      map[[2]int]time.Time // what one party sends to another arrives no earlier
-	ofCallers []net.Conn
+	ofCallers []*callerConn
 	members   map[string]*rumors // by address
+}
+
+// A callerConn is an open connection of a caller.
+type callerConn struct {
+	end       net.Conn
+	congested time.Time // its bytes arrive no earlier, in both directions
 }
 
 // Callers is the party that is no node.
@@ -127,16 +133,17 @@ func (n *Network) Dial(ctx context.Context, from int, addr string) (net.Conn, er
 		farEnd.Close()
 		return nil, errNobody
 	}
-	n.carry(nearEnd, farEnd, [2]int{from, l.party})
-	n.carry(farEnd, nearEnd, [2]int{l.party, from})
+	c := &callerConn{end: nearEnd}
+	n.carry(nearEnd, farEnd, [2]int{from, l.party}, &c.congested)
+	n.carry(farEnd, nearEnd, [2]int{l.party, from}, &c.congested)
 	if from == Callers {
-		n.ofCallers = append(n.ofCallers, nearEnd)
+		n.ofCallers = append(n.ofCallers, c)
 	}
 	return near, nil
 }
 
 // carry passes on bytes in one direction. As with TCP, what was written still arrives after the writer has closed.
-func (n *Network) carry(from, to net.Conn, link [2]int) {
+func (n *Network) carry(from, to net.Conn, link [2]int, congested *time.Time) {
 	packets := make(chan []byte, 1024)
 	stop := context.AfterFunc(n.ctx, func() { to.Close() })
 	n.background.Go(func() {
@@ -152,9 +159,9 @@ func (n *Network) carry(from, to net.Conn, link [2]int) {
 	n.background.Go(func() {
 		for p := range packets {
 			n.mu.Lock()
-			until := n.held[link]
+			delay := max(time.Until(n.held[link]), time.Until(*congested), 200*time.Microsecond)
 			n.mu.Unlock()
-			time.Sleep(max(time.Until(until), 200*time.Microsecond))
+			time.Sleep(delay)
 			_, _ = to.Write(p) // if the reader has closed, the rest is dropped
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -170,12 +177,21 @@ func (n *Network) Hold(from, to int, d time.Duration) {
 	n.held[[2]int{from, to}] = time.Now().Add(d)
 }
 
+// CongestCallers delays all bytes on the open connections of callers until d has passed. New connections work.
+func (n *Network) CongestCallers(d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, c := range n.ofCallers {
+		c.congested = time.Now().Add(d)
+	}
+}
+
 // CutCallers breaks all connections of callers.
 func (n *Network) CutCallers() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, c := range n.ofCallers {
-		c.Close()
+		c.end.Close()
 	}
 	n.ofCallers = nil
 }

@@ -189,8 +189,9 @@ const (
 	Unload   Deed = "unload"
 	Move     Deed = "move"
 	Transfer Deed = "transfer"
-	// FillDisks is a fault too.
+	// FillDisks and Congest are faults too.
 	FillDisks Deed = "fill disks"
+	Congest   Deed = "congest"
 )
 
 // walk calls visit for the script and all that follow from it.

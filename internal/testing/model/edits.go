@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/testing/model/editing"
 )
 
@@ -305,7 +305,7 @@ func (a *App) edit(ctx context.Context, p Port, c *Call) (views []string, err er
 		return []string{strconv.Itoa(outcome.Unchanged)}, nil
 	}
 	problem := outcome.Problems[0]
-	if err = errors.New(problem.Message); problem.Row >= 0 && !problem.Retry && !retryable.Is(cause) {
+	if err = errors.New(problem.Message); problem.Row >= 0 && !problem.Retry && !errortable.IsRefusal(cause) {
 		return nil, failed{err, func(target error) bool { return target == errOwn }, group.Final, -1}
 	}
 	if cause == nil || told(cause) == unknown && !problem.Retry {

@@ -51,15 +51,16 @@ const (
 
 	Creation // by the commands that are declared for it
 	Finishes // effects that end with a command
+	Delays   // of a client's connections, so that attempts arrive after their calls have returned
 
 	All       = LongWaits<<1 - 1
 	AllTables = Tables | Streams | Consumers | LargeTables | Scans | Edits
-	Named     = Finishes<<1 - 1 // all that have a name
+	Named     = Delays<<1 - 1 // all that have a name
 )
 
 var featureNames = strings.Fields(`ending removeafter keys timers effects messages asks transactions watches errors refusals limits aliasing results
 	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables
-	scans edits bursts upgrades functions creation finishes`)
+	scans edits bursts upgrades functions creation finishes delays`)
 
 // String lists the names, separated by commas.
 func (f Features) String() string {

@@ -73,6 +73,7 @@ func generate(seed uint64, allowed, focus Features) *Case {
 	g.addFunctions(seed, allowed)
 	g.addFinishes(seed, allowed)
 	g.addCreation(seed, allowed)
+	g.addDelays(seed, allowed)
 	return &g.Case
 }
 

@@ -39,7 +39,7 @@ var (
 func throughAdmin(name string, json bool) Target {
 	features := All&^(Builds|Restores|LongWaits) | Bursts | Creation | Finishes
 	if !json {
-		features |= Functions
+		features |= Functions | Delays
 	}
 	return Target{Name: name, Features: features, Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, seed uint64, use func(System)) (err error) {
 		enter, err := memnet.PrepareBubble()
@@ -221,6 +221,8 @@ func (s *nodes) Disturb(what Deed, name string, seed uint64) {
 		for range 1 + r.IntN(2) {
 			s.fault(r)
 		}
+	case Congest:
+		s.network.CongestCallers(congestionTime)
 	case Unload:
 		s.Wait(5 * time.Second)
 	case Transfer:

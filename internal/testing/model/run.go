@@ -222,7 +222,7 @@ func (r *runner) Step(s *Step) {
 		}
 	default:
 		if disturbable != nil {
-			if s.Do == Fault || s.Do == FillDisks || s.Do == Upgrade {
+			if s.Do == Fault || s.Do == FillDisks || s.Do == Congest || s.Do == Upgrade {
 				r.change(shake)
 			}
 			if s.Do == Upgrade {

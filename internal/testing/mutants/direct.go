@@ -28,9 +28,10 @@ var directMutants = []Mutant{
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "a step of the coordinator must take seven seconds, and then return",
 	},
 	{
-		Name: "refusal-of-one-copy-counts-for-all", Hazard: 310, File: "internal/routing/router/command.go",
-		Old: "copies <= c.unsettled) {", New: "copies < c.unsettled) {",
-		Level: ByTest, CaughtBy: "./internal/routing/router -run ^TestHazard310_", Why: "an answer must be lost, and the next attempt be dropped without an entry",
+		Name: "refusal-of-one-copy-counts-for-all", Hazard: 310, File: attemptsFile,
+		Old: "copies > int(c.unanswered)", New: "copies >= int(c.unanswered)",
+		Level: ByTest, CaughtBy: allHistories,
+		Why: "an answer must be lost, and the next attempt be dropped without an entry",
 	},
 	{
 		Name: "copy-of-a-transaction-runs-its-steps", Hazard: 311, File: "internal/replica/engine/parked/table.go",

@@ -4,9 +4,9 @@ package mutants
 // catalog, removal and re-adding of names, founding.
 var fleetMutants = []Mutant{
 	{
-		Name: "retry-after-expiry-under-another-id", Hazard: 42, File: "internal/routing/router/command.go", Level: ByFleets,
-		Old: "if c.repeated || c.proposed {\n\t\t\treturn false", New: "if false {\n\t\t\treturn false",
-		CaughtBy: "./internal/routing/router -run ^TestHazard42_AProposedCommand",
+		Name: "retry-after-expiry-under-another-id", Hazard: 42, File: attemptsFile, Level: ByFleets,
+		Old: "case c.Doubtful(): // under a new ID", New: "case false: // under a new ID",
+		CaughtBy: allHistories,
 	},
 	{
 		Name: "lost-answer-taken-for-not-sent", Hazard: 41, File: "internal/routing/router/ask.go", Level: ByFleets,
@@ -19,9 +19,9 @@ var fleetMutants = []Mutant{
 		CaughtBy: fleetSeeds,
 	},
 	{
-		Name: "retry-goes-to-another-group-of-the-name", Hazard: 36, File: "internal/routing/router/command.go", Level: ByFleets,
-		Old: "if c.proposed {\n\t\t\t\treturn fmt.Errorf(", New: "if false {\n\t\t\t\treturn fmt.Errorf(",
-		CaughtBy: fleetSeeds,
+		Name: "retry-goes-to-another-group-of-the-name", Hazard: 36, File: attemptsFile, Level: ByFleets,
+		Old: "if c.Doubtful() { // the new group", New: "if false { // the new group",
+		CaughtBy: allHistories,
 	},
 	{
 		Name: "removed-without-being-closed", Hazard: 38, File: "internal/cluster/control/group_remove.go", Level: ByFleets,
@@ -304,8 +304,8 @@ var fleetMutants = []Mutant{
 		CaughtBy: "./internal/state/catalog -run ^TestHazard64_",
 	},
 	{
-		Name: "command-reaches-a-later-catalog", Hazard: 73, File: "internal/routing/router/command.go", Level: ByTest,
-		Old: "o.Group != 0 && route.Group != o.Group {", New: "false {",
+		Name: "command-reaches-a-later-catalog", Hazard: 73, File: "internal/routing/router/command_group.go", Level: ByTest,
+		Old: "case o.Group != 0 && route.Group != o.Group:", New: "case false:",
 		Why:      "the catalog must be recovered while the command is on its way, from a copy that lacks what the command relies on",
 		CaughtBy: "./fleet -run ^TestHazard73_",
 	},

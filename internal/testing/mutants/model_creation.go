@@ -10,7 +10,8 @@ func inCreation(name, file, old, new, target, features string) Mutant {
 // creationMutants let an operation leave something behind for an object that no command has created.
 var creationMutants = []Mutant{
 	inCreation("key-of-a-transaction-keeps-not-found", "internal/state/rsm/transaction/steps.go",
-		"&& retryable.IsAnswer(err)", "&& !retryable.Is(err)", "Grouptest", "keys,transactions,added"),
+		"&& errortable.KeyOf(err) == errortable.Stored", "&& !errortable.IsRefusal(err)", "Grouptest",
+		"keys,transactions,added"),
 	inCreation("any-edit-creates-an-object", "internal/state/rsm/trial/run.go",
 		"if command.Existing &&", "if false && command.Existing &&", "GrouptestTables", "edits,added"),
 }

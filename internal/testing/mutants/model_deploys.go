@@ -38,8 +38,8 @@ var deployMutants = []Mutant{
 		"carried = stored.Dropped.KeepDropped()", "carried = stored.Carried", "fields"),
 	foundByDeploys("migration-forgets-renamed-fields", "internal/data/tables/format.go",
 		"f.history.Add(c)\n\tf.findNeeds()", "f.findNeeds()", "fields"),
-	foundByDeploys("fixed-limit-is-a-refusal", "internal/state/retryable/retryable.go",
-		"range reasons {", "range append(reasons[:], group.ErrTableLimit) {", "limits"),
+	foundByDeploys("fixed-limit-is-a-refusal", "internal/base/errortable/derive.go",
+		"r.Key == Refusal && r.Name", "(r.Key == Refusal || r.Err == ErrTableLimit) && r.Name", "limits"),
 	foundByDeploys("full-object-uses-up-a-message", "internal/data/tables/tx.go",
 		"limit, ErrFull)", "limit, ErrLimit)", "limits"),
 }

@@ -10,7 +10,7 @@ var receiptMutants = []Mutant{
 	},
 	{
 		Name: "retry-by-id-sends-a-receipt", Hazard: 447, File: "internal/routing/router/receipts.go", Level: ByTest,
-		Old: " && !c.repeated", New: "",
+		Old: "c.attempts.Safeguard() == attempts.OwnID", New: "c.attempts.Safeguard() != attempts.Harmless",
 		Why:      "the application must repeat a command with a large result twice, some seconds apart",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard447_ACommandIDCanBeUsedAgainAndAgain$",
 	},

@@ -11,8 +11,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
@@ -60,7 +60,8 @@ func showError(err error) string {
 			matches = append(matches, i)
 		}
 	}
-	return fmt.Sprintf("error(%s is %v, retryable %t, %v)", show([]byte(err.Error())), matches, retryable.Is(err), group.OutcomeOf(err))
+	return fmt.Sprintf("error(%s is %v, retryable %t, %v)", show([]byte(err.Error())), matches,
+		errortable.IsRefusal(err), group.OutcomeOf(err))
 }
 
 func showTimer(t *timers.Timer) string {

@@ -17,7 +17,9 @@ import (
 const module = "github.com/raftfleet/raftfleet/"
 
 // free are packages that all others may import: identifiers, cluster versions, and what code runs on.
-var free = []string{"internal/base/feature", "internal/base/ident", "internal/base/scheduler"}
+var free = []string{
+	"internal/base/errortable", "internal/base/feature", "internal/base/ident", "internal/base/scheduler",
+}
 
 // arrow says what one package may import of ours.
 type arrow struct {

@@ -5,11 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"io"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"sync"
@@ -131,39 +127,6 @@ func TestCausesStayMatchable(t *testing.T) {
 		if err := f.Err(); !errors.Is(err, cause) || errors.Is(err, io.EOF) || err.Error() != "why: "+cause.Error() || f.Outcome != group.NotProposed {
 			t.Errorf("%v became %+v", cause, f)
 		}
-	}
-}
-
-func TestEveryErrorOfPackageGroupIsACause(t *testing.T) {
-	declared := func(pattern string, visit func(ast.Node) bool) {
-		paths, _ := filepath.Glob(pattern)
-		for _, path := range paths {
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !strings.HasSuffix(path, "_test.go") && filepath.Base(path) != "deprecated.go" {
-				ast.Inspect(file, visit)
-			}
-		}
-	}
-	listed, found := make(map[string]bool), 0
-	declared("failure.go", func(n ast.Node) bool {
-		if s, ok := n.(*ast.SelectorExpr); ok {
-			listed[s.Sel.Name] = true
-		}
-		return true
-	})
-	declared("../../../group/*.go", func(n ast.Node) bool {
-		if v, ok := n.(*ast.ValueSpec); ok && strings.HasPrefix(v.Names[0].Name, "Err") {
-			if found++; !listed[v.Names[0].Name] {
-				t.Errorf("append group.%s to causes, so that errors.Is finds it behind a client", v.Names[0].Name)
-			}
-		}
-		return true
-	})
-	if found < 10 {
-		t.Errorf("only %d errors were found", found)
 	}
 }
 

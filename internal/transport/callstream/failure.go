@@ -3,14 +3,16 @@ package callstream
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 )
 
 // ErrForbidden is client.ErrForbidden.
-var ErrForbidden = errorid.Lasting("access denied")
+var ErrForbidden = errortable.ErrForbidden
 
 // causes are the errors that errors.Is finds on the client's side. The position of each is part of the protocol: only append.
 var causes = [...]error{
@@ -21,6 +23,8 @@ var causes = [...]error{
 	group.ErrStateMismatch, group.ErrTooManyMessages, group.ErrKeyReused, group.ErrTooManyKeys, group.ErrAborted, group.ErrResultLost,
 	group.ErrTableLimit, group.ErrNoMemory, group.ErrIndexNotReady, group.ErrDuplicate, group.ErrTrimmed, group.ErrStreamBroken, group.ErrNoSpace,
 	group.ErrTablesFull, group.ErrNoHistory, group.ErrNotFound, group.ErrExists,
+	errortable.ErrEndedWithoutID, errortable.ErrRefused, errortable.ErrGroupExists, errortable.ErrNoArchive,
+	errortable.ErrNoNode,
 }
 
 // maxText limits the text of an error that is not a machine's. It may repeat what the client has sent.
@@ -43,6 +47,9 @@ type Failure struct {
 	Renew bool
 	// Identity is that of an operation's error. It follows all other fields of an Answer, and is empty from a node of release 4.
 	Identity errorid.ID
+	// Settled says that the Outcome also holds for the earlier attempts of a request with Proposed, because they share its
+	// ID. Release 7 does not send it.
+	Settled bool
 }
 
 func (f *Failure) fields(c *coder) {
@@ -96,6 +103,10 @@ func (f *Failure) Err() error {
 		if f.Causes&(1<<i) != 0 {
 			e.causes = append(e.causes, cause)
 		}
+	}
+	if f.Outcome == group.NotProposed && f.Identity == "" &&
+		strings.HasSuffix(f.Text, errortable.ErrEndedWithoutID.Error()) {
+		e.causes = append(e.causes, errortable.ErrEndedWithoutID) // release 7 has no bit for it
 	}
 	return e
 }

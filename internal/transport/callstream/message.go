@@ -203,10 +203,15 @@ func (a *Answer) fields(c *coder) {
 	if a.Beat != nil && c.more() {
 		number(c, &a.Beat.Nodes)
 	}
-	if c.reads && c.more() || a.Directory != nil { // other answers keep the bytes of release 6
+	// Answers without the following fields keep the bytes of release 6.
+	settled := a.Failure != nil && a.Failure.Settled
+	if (c.reads && c.more()) || a.Directory != nil || settled {
 		if present(c, &a.Directory) {
 			a.Directory.fields(c)
 		}
+	}
+	if (c.reads && c.more() && a.Failure != nil) || settled {
+		c.flag(&a.Failure.Settled)
 	}
 }
 

@@ -5,17 +5,18 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 var (
 	// ErrNotSent is returned when a message or call never left this process. It is
 	// safe to try again.
-	ErrNotSent = errors.New("not sent")
+	ErrNotSent = errortable.ErrNotSent
 
 	// ErrLost is returned when a call or stream was sent and no answer came. The other
 	// side may have received it.
-	ErrLost = errors.New("sent, but no answer came")
+	ErrLost = errortable.ErrLost
 
 	// ErrOverloaded is returned when a queue is full, here or at the receiver. Nothing
 	// was sent or executed.
@@ -48,7 +49,7 @@ var (
 
 	// ErrIdentity is returned when another process has the same identity, or when the
 	// data folder of a node was set back to an older state.
-	ErrIdentity = errors.New("another process has this identity, or its folder was set back")
+	ErrIdentity = errortable.ErrIdentity
 
 	// ErrProtocol is returned when two nodes have no protocol version in common.
 	ErrProtocol = errors.New("no protocol version in common: upgrade one version at a time")

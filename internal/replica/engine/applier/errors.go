@@ -5,19 +5,20 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 var (
 	// ErrTransferring is returned while the leadership is being transferred.
-	ErrTransferring error = protocol.NotProposed("the group is changing its leader")
+	ErrTransferring = errortable.ErrTransferring
 	// ErrLeadershipLost is returned for a command whose leader was deposed, or whose member stopped, before the command
 	// was committed. The next leader may still commit it.
-	ErrLeadershipLost = errors.New("the leadership was lost before the command was committed")
+	ErrLeadershipLost = errortable.ErrLeadershipLost
 	// ErrStopped is returned by a member or host that is shutting down.
-	ErrStopped = errors.New("the member or its node has stopped")
+	ErrStopped = errortable.ErrStopped
 	// ErrEntryPanicked is returned for the commands of an entry at which the leader's machine panicked. It matches ErrLeadershipLost.
-	ErrEntryPanicked error = &specialCase{ErrLeadershipLost, "the command is committed, and the leader has stopped at its entry"}
+	ErrEntryPanicked = errortable.SpecialCase(ErrLeadershipLost,
+		"the command is committed, and the leader has stopped at its entry")
 
 	errSkipped = errors.New("an operator has skipped the command")
 )
@@ -29,13 +30,5 @@ var ErrUnloaded = fmt.Errorf("its member was unloaded: %w", ErrStopped)
 var ErrExportRefused = errors.New("the group may not need a recovery: look at it again")
 
 // ErrBusy refuses a call because the member is kept by another one. It matches group.ErrOverloaded.
-var ErrBusy error = &specialCase{group.ErrOverloaded, "the member is busy: try again, and see fleetctl doctor"}
-
-// A specialCase matches another error, and has its own text.
-type specialCase struct {
-	of   error
-	text string
-}
-
-func (e *specialCase) Error() string { return e.text }
-func (e *specialCase) Unwrap() error { return e.of }
+var ErrBusy = errortable.SpecialCase(group.ErrOverloaded,
+	"the member is busy: try again, and see fleetctl doctor")

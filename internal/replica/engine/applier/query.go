@@ -124,9 +124,7 @@ func (n *Node) AnswerQuery(name string, rules int, query func([]byte) ([]byte, e
 			err = &program.Panic{Value: fmt.Sprint(p)}
 			n.Limited.Log(slog.LevelError, "query panic "+name, "a query panicked; only its call fails", "group", name, "panic", p, "stack", string(debug.Stack()))
 		}
-		if err != nil { // callers get the same error as from a command, whose result went through the log
-			_, err = protocol.DecodeResult(protocol.EncodeAnswer(nil, protocol.Shortened(err), rules))
-		}
+		err = protocol.QueryError(err, rules)
 	}()
 	return query(q)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
@@ -26,18 +27,6 @@ type Group struct {
 }
 
 func (g Group) others() []ident.NodeID { return routes.Others(g.Config, g.Here) }
-
-// ErrCommandNotDeployed and ErrTypeNotDeployed refuse what only some nodes know. They match group.ErrUnknownOperation and
-// group.ErrUnknownType, but the same call can succeed after a deploy.
-var (
-	ErrCommandNotDeployed error = &notDeployedError{group.ErrUnknownOperation}
-	ErrTypeNotDeployed    error = &notDeployedError{group.ErrUnknownType}
-)
-
-type notDeployedError struct{ error }
-
-func (e *notDeployedError) Unwrap() error        { return e.error }
-func (*notDeployedError) Outcome() group.Outcome { return group.NotProposed }
 
 // CheckCommand returns why a command of a state machine must not be proposed. It runs on all members, so all their builds must be able to run it:
 // a member that meets it in the log has to stop otherwise. rules are those that all nodes can read.
@@ -92,14 +81,16 @@ func (g Group) checkArgument(builds *appversion.Fleet, k *applier.Kind, command 
 	fields := k.Definition.ArgumentFields(command)
 	for node, argument := range g.argumentsOf(builds, operation) {
 		if !argument.Knows(fields) {
-			return fmt.Errorf("node %s has a member, and in its build the argument of command %q lacks one of the fields %s: %w", node, operation, strings.Join(fields, ", "), ErrCommandNotDeployed)
+			return fmt.Errorf("node %s has a member, and in its build the argument of command %q lacks one of the "+
+				"fields %s: %w", node, operation, strings.Join(fields, ", "), errortable.ErrCommandNotDeployed)
 		}
 	}
 	return nil
 }
 
 func notDeployed(node string, b *appversion.Build, typeName, operation string) error {
-	return fmt.Errorf("node %s has a member, and in its build %s type %q has no command %q: %w", node, b.ID(), typeName, operation, ErrCommandNotDeployed)
+	return fmt.Errorf("node %s has a member, and in its build %s type %q has no command %q: %w", node, b.ID(),
+		typeName, operation, errortable.ErrCommandNotDeployed)
 }
 
 // lacking returns another node with a member whose build lacks a command. What a node has published last counts, also while it is down. A node

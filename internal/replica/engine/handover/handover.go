@@ -5,7 +5,6 @@
 package handover
 
 import (
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
@@ -32,7 +32,7 @@ const (
 )
 
 // ErrAborted is returned when a transfer of leadership did not finish in time, or another member was elected.
-var ErrAborted = errors.New("the leadership was not transferred: the new leader has not caught up or does not answer")
+var ErrAborted = errortable.ErrTransferAborted
 
 // A Handover is the state of one member.
 type Handover struct {

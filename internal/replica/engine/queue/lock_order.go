@@ -3,7 +3,7 @@ package queue
 import (
 	"slices"
 
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
@@ -83,7 +83,7 @@ func (q *Queue) dropExpired(o Object, l Lock) {
 			return nil
 		}
 		o.Dropped(p)
-		return retryable.Errorf(retryable.ErrLocked, "group %q: other transactions have held it for too long", o.Name())
+		return errortable.Errorf(errortable.ErrLocked, "group %q: other transactions have held it for too long", o.Name())
 	})
 }
 

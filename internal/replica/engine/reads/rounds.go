@@ -5,9 +5,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 )
 
 // Rounds are the linearizable queries that wait at a member.
@@ -96,7 +96,7 @@ func (rs *Rounds) startRound(m Member, waiters []func(Grant, error), kind Kind) 
 		err = nil // the commands may wait for the very query that the probe is for
 	}
 	if len(rs.rounds) >= applier.MaxAwaited && kind.awaitsDecision() && m.Ledger().ReadsWait {
-		err = retryable.Errorf(retryable.ErrLocked, "group %q waits for the decision of a transaction", m.Name())
+		err = errortable.Errorf(errortable.ErrLocked, "group %q waits for the decision of a transaction", m.Name())
 	}
 	if err != nil && (len(rs.rounds) > 0 || kind == Probe) { // they would wait without end, as those before them
 		answerAll(waiters, Grant{}, err)

@@ -13,10 +13,10 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -85,7 +85,7 @@ func (r *Reserve) CheckCommand(spec *durable.Spec, config *consensus.Configurati
 	if r.Log.Full() {
 		where = fmt.Sprintf("the disk of node %s is", r.Node)
 	}
-	return retryable.Errorf(retryable.ErrDiskFull, "group %q: %s full; free some space", spec.Name, where)
+	return errortable.Errorf(errortable.ErrDiskFull, "group %q: %s full; free some space", spec.Name, where)
 }
 
 func freesSpace(typ group.Type, command []byte) bool {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -29,7 +29,7 @@ type BeyondLimit struct {
 
 // NoteBeyondLimit is called for the commands that have run in an object.
 func (t *Table) NoteBeyondLimit(spec *durable.Spec, run *protocol.Run, now int64) {
-	if run.Err == nil || !run.Unheard && run.Timer == nil || retryable.Is(run.Err) {
+	if run.Err == nil || !run.Unheard && run.Timer == nil || errortable.IsRefusal(run.Err) {
 		return
 	}
 	if !errors.Is(run.Err, group.ErrTableLimit) && !strings.Contains(run.Err.Error(), group.ErrTableLimit.Error()) { // a command may pass on only the text

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -29,7 +29,7 @@ type LateTimer struct {
 
 // NoteRefused is called when the command of an object's timer has failed.
 func (t *Table) NoteRefused(spec *durable.Spec, run *protocol.Run, now int64) {
-	if run.Timer.Refusals < refusedOften || !retryable.Is(run.Err) {
+	if run.Timer.Refusals < refusedOften || !errortable.IsRefusal(run.Err) {
 		return
 	}
 	t.mu.Lock()

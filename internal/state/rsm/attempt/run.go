@@ -9,9 +9,9 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/stage"
@@ -134,7 +134,7 @@ func (rs *Records) repeat(d *trial.Draft, steps typedef.Steps, hold string) (res
 		return nil, at, sibling
 	case r == nil:
 		return nil, at, ErrConflict
-	case retryable.Is(err) && !steps[at].Query:
+	case errortable.IsRefusal(err) && !steps[at].Query:
 		return nil, at, err
 	case hold == "" && (err != nil && steps[at].Role == typedef.Succeeded || r.metVerdict):
 		// A deadline may have passed, or a key may be free. With a hold, the record applies, so that a random answer cannot
@@ -195,7 +195,7 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 		a.Tracked, a.Keys, a.Ended = step.Tracked, last.keys, last.ended
 		if t.Listed && cause != nil {
 			a.Result = typedef.OutcomeFormat.Append(nil,
-				typedef.Outcome{Failed: true, Failure: last.encoded, Answered: retryable.IsAnswer(cause)})
+				typedef.Outcome{Failed: true, Failure: last.encoded, Answered: errortable.KeyOf(cause) == errortable.Stored})
 		}
 		if known && (last.keys != nil || !step.Tracked && d.HasClaimed(before)) {
 			rs.all, r.parent = append(rs.all, parent), parent.ticket

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
@@ -90,12 +91,12 @@ func command(c *stage.Context, r *protocol.Command) ([]byte, error) {
 	if keyed && r.Tentative && feature.TentativeCommands.In(c.Rules) {
 		run.InVain = new(bool)
 	}
-	result, refused, err := c.Run(run)
+	result, key, err := c.Run(run)
 	if run.InVain != nil && *run.InVain && err == nil {
 		return protocol.EncodeResult(nil, nil, nil), nil // the caller goes on waiting, and needs its key again
 	}
 	answer := protocol.EncodeAnswer(result, err, int(c.Rules))
-	if keyed && !refused && !typedef.IsUncreated(err) {
+	if keyed && key == errortable.Stored {
 		c.Remember(ledger.KeyFor(ledger.RecordKey, r.Key.ID), keyTime(c, r.Key), fingerprint, answer)
 	}
 	return answer, nil

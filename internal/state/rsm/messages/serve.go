@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
@@ -84,8 +85,8 @@ func runMessage(c *stage.Context, r *protocol.Deliver) error {
 		command.Room = maxMessageCommand
 	}
 	c.Timeline.Receives(r.Sender, r.Number)
-	result, refused, err := c.Run(command)
-	if refused {
+	result, key, err := c.Run(command)
+	if key == errortable.Refusal {
 		return err
 	}
 	if err != nil && createdFor(c, r) {

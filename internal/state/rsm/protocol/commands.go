@@ -7,8 +7,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -103,7 +103,8 @@ func (r *Request) Edits() bool { return r.Kind == RequestCommand && r.previous !
 // The reasons why a group takes no edit.
 var (
 	ErrEditOfMachine = fmt.Errorf("%w: only objects can be edited, and this group is still a state machine: see fleetctl doctor", group.ErrInvalidArgument)
-	ErrEditTooEarly  = retryable.Errorf(group.ErrOverloaded, "to edit or import, all nodes must run a release after 4: finish the upgrade")
+	ErrEditTooEarly  = errortable.Errorf(group.ErrOverloaded,
+		"to edit or import, all nodes must run a release after 4: finish the upgrade")
 )
 
 // GiveUp removes a pending effect, and runs a command in its place. The command waits for a transaction, and for the

@@ -5,17 +5,18 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
 var (
 	// ErrRemoved is returned by a group that is being removed, or does not serve yet.
-	ErrRemoved error = NotProposed("the group is being removed, or waits for the end of a restore: check whether another group has its name, and see fleetctl doctor")
+	ErrRemoved = errortable.ErrRemoved
 	// ErrEnded is returned by a group that has ended itself. The command was not applied in it, and never will be. It
 	// matches ErrRemoved.
-	ErrEnded error = endedError{}
+	ErrEnded = errortable.ErrEnded
 	// ErrDormant is returned by a group that has ended and lingers. It has not applied the command, and will not before it is woken. It matches
 	// group.ErrNoGroup.
-	ErrDormant error = dormantError{}
+	ErrDormant = errortable.ErrDormant
 	// ErrAgain refuses a command for which the entry has no valid result. A leader must evaluate it again.
 	ErrAgain error = NotProposed("the command has no result for the present state")
 
@@ -32,22 +33,6 @@ func (e NotProposed) Error() string { return string(e) }
 
 // Outcome is what group.OutcomeOf reports.
 func (NotProposed) Outcome() group.Outcome { return group.NotProposed }
-
-type endedError struct{}
-
-func (endedError) Error() string { return "the group has ended: call its name again" }
-
-func (endedError) Unwrap() error { return ErrRemoved }
-
-func (endedError) Outcome() group.Outcome { return group.NotProposed }
-
-type dormantError struct{}
-
-func (dormantError) Error() string { return ErrStaysDormant.Error() }
-
-func (dormantError) Unwrap() error { return group.ErrNoGroup }
-
-func (dormantError) Outcome() group.Outcome { return group.NotProposed }
 
 // ErrStaysDormant is what a stage returns for a request that must not wake its dormant group.
 var ErrStaysDormant = fmt.Errorf("the group has ended: %w", group.ErrNoGroup)

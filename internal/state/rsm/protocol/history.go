@@ -6,9 +6,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 )
 
 // A HistoryVerb says what a RequestHistory asks for.
@@ -43,7 +43,8 @@ func (r *Request) NeedsSpace() bool { return r.Verb() >= RewindFreeze }
 // Errors of these requests.
 var (
 	ErrHistoryTooEarly = fmt.Errorf("all nodes must run a release after 4: finish the upgrade: %w", history.ErrUnknown)
-	ErrFrozen          = retryable.Errorf(retryable.ErrLocked, "it takes no commands until a rewind is complete: see fleetctl rewind --status")
+	ErrFrozen          = errortable.Errorf(errortable.ErrLocked,
+		"it takes no commands until a rewind is complete: see fleetctl rewind --status")
 )
 
 // ErrFuture returns an error if a time is too far ahead of a clock.

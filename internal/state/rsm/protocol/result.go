@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
@@ -52,7 +53,8 @@ var refusals = [...]error{
 // commandRefusals are those of the refusals that a command can have.
 var commandRefusals = refusals[:6]
 
-// AsAnswer keeps the error of a state machine's command, whose changes stay, from telling its caller that it was not applied and can be sent again.
+// AsAnswer keeps the error of a query, or of a state machine's command, from passing for a refusal by the fleet. The
+// router would run the query again, and the caller of the command would think that nothing was applied.
 func AsAnswer(err error) error {
 	if errors.Is(err, group.ErrSessionExpired) || errors.Is(err, group.ErrTooManySessions) || errors.Is(err, group.ErrOverloaded) {
 		return errorid.Attach(&opaqueError{text: err.Error()}, errorid.Of(err))
@@ -74,6 +76,15 @@ func EncodeAnswer(result []byte, err error, rules int) []byte {
 		return EncodeResult(make([]byte, 0, 1+len(result)), result, err)
 	}
 	return EncodeResult(appendIdentity(errorid.Of(err)), nil, Shortened(err))
+}
+
+// QueryError returns the error of a query as its caller gets it, here or on another node.
+func QueryError(err error, rules int) error {
+	if err == nil {
+		return nil
+	}
+	_, err = DecodeResult(EncodeAnswer(nil, AsAnswer(Shortened(err)), rules))
+	return err
 }
 
 func appendIdentity(id errorid.ID) []byte {
@@ -140,7 +151,10 @@ func DecodeResult(b []byte) ([]byte, error) {
 			return nil, errorid.Attach(&group.MachineError{Text: text}, id)
 		}
 		sentinel := refusals[b[1]]
-		if text == sentinel.Error() {
+		switch row := errortable.RowOf(sentinel); {
+		case id != "" && row != nil && row.Own == errortable.AsText: // only an operation's own error has an identity
+			return nil, errorid.Attach(&group.MachineError{Text: text}, id)
+		case id == "" && text == sentinel.Error():
 			return nil, sentinel
 		}
 		return nil, errorid.Attach(&refusedError{text: text, sentinel: sentinel}, id)

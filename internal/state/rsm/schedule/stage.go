@@ -5,9 +5,9 @@ package schedule
 import (
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
@@ -96,7 +96,7 @@ func (s *Stage) retry(t, next *timers.Timer, failure error) {
 	d, again := s.Draft, *t
 	afterPause := d.Now + int64(time.Second)<<t.Failures
 	switch {
-	case retryable.Is(failure):
+	case errortable.IsRefusal(failure):
 		again.At = d.Now + int64(time.Second)<<t.Refusals
 		if d.Has(feature.RetryableErrors) { // release 3 would count them as failures
 			again.Refusals = min(t.Refusals+1, mostRefusals)

@@ -3,6 +3,7 @@
 package stage
 
 import (
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -74,20 +75,20 @@ type Command struct {
 
 // A Runner runs the application's code for a request.
 type Runner interface {
-	// RunCommand runs a command. refused says that its error is no answer, see package retryable.
-	RunCommand(Command) (result []byte, refused bool, err error)
+	// RunCommand runs a command. key says whether its outcome is an answer that a key stores.
+	RunCommand(Command) (result []byte, key errortable.Key, err error)
 	// EndIfBlank ends an object that has no state.
 	EndIfBlank()
 }
 
 // Run runs a command. That wakes a dormant group, unless the command leaves nothing behind.
-func (c *Context) Run(command Command) (result []byte, refused bool, err error) {
+func (c *Context) Run(command Command) (result []byte, key errortable.Key, err error) {
 	c.Timeline.NoteToken(command.Token)
-	result, refused, err = c.Runner.RunCommand(command)
+	result, key, err = c.Runner.RunCommand(command)
 	if err == nil || !c.IsObject {
 		lifecycle.Wake(&c.Writer)
 	}
-	return result, refused, err
+	return result, key, err
 }
 
 // Refusal returns an error if the group is dormant, and the request may not wake it. A server asks after it has looked for a stored answer.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -65,14 +65,15 @@ func (c *call) conclude(l *Lock, o typedef.Outcome) []byte {
 	return encoded
 }
 
-// isAnswered reports whether an outcome is an answer, see package retryable. Without feature.RetryableErrors only its text tells.
+// isAnswered reports whether an outcome is an answer, see errortable.Key. Without feature.RetryableErrors only its
+// text tells.
 func isAnswered(o typedef.Outcome) bool {
 	if !o.Failed || o.Answered {
 		return true
 	}
 	_, err := protocol.DecodeResult(o.Failure)
 	_, ran := errors.AsType[*group.MachineError](err)
-	return ran && retryable.IsAnswer(err)
+	return ran && errortable.KeyOf(err) == errortable.Stored
 }
 
 // prepare locks a participant. The answer has the token, and the outcome of its steps.

@@ -6,9 +6,9 @@ import (
 	"iter"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -120,7 +120,7 @@ func (c *call) runListed(steps typedef.Steps) typedef.Outcome {
 // failedStep returns the outcome for the error of an operation.
 func (c *call) failedStep(position int, step *typedef.Step, err error) typedef.Outcome {
 	c.stage.Draft.Last = protocol.Run{Command: step.Body, Err: err}
-	answered := feature.RetryableErrors.In(c.Rules) && retryable.IsAnswer(err)
+	answered := feature.RetryableErrors.In(c.Rules) && errortable.KeyOf(err) == errortable.Stored
 	return typedef.Outcome{Failed: true, Step: position, Failure: protocol.EncodeAnswer(nil, err, int(c.Rules)), Answered: answered}
 }
 

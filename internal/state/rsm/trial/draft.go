@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/delta"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -151,9 +151,9 @@ func (d *Draft) HasRoom() bool {
 }
 
 // RunCommand implements stage.Runner.
-func (d *Draft) RunCommand(command stage.Command) (result []byte, refused bool, err error) {
+func (d *Draft) RunCommand(command stage.Command) (result []byte, key errortable.Key, err error) {
 	d.Last = d.Run(command, d.Mark())
-	return d.Last.Result, retryable.Is(d.Last.Err), d.Last.Err
+	return d.Last.Result, errortable.KeyOf(d.Last.Err), d.Last.Err
 }
 
 // EndIfBlank implements stage.Runner.

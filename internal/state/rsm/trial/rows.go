@@ -7,10 +7,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -97,5 +97,5 @@ func (t *Trial) flush(room int) error {
 	case !t.Has(feature.NamedStreams): // callers go by the text
 		return fmt.Errorf("%v: %w", err, group.ErrTooManyPending)
 	}
-	return retryable.Errorf(group.ErrTooManyPending, "%w: try again later", err)
+	return errortable.Errorf(group.ErrTooManyPending, "%w: try again later", err)
 }

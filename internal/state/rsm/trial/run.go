@@ -7,12 +7,12 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/stage"
@@ -152,10 +152,10 @@ func (t *Trial) failure(err error) error {
 		}
 	}
 	explains := t.Has(feature.NamedStreams) && errors.Is(err, tables.ErrBehind) // see flush
-	if reason := retryable.Reason(err); reason != nil && !explains && !strings.Contains(text, reason.Error()) {
+	if reason := errortable.Reason(err); reason != nil && !explains && !strings.Contains(text, reason.Error()) {
 		text = reason.Error() + ": " + text // at the end, callers look for a registered error
 	}
-	if retryable.Reason(err) != nil && !errors.Is(err, group.ErrPanicked) {
+	if errortable.Reason(err) != nil && !errors.Is(err, group.ErrPanicked) {
 		return protocol.Retell(text, errors.Join(err, errorid.ErrUnapplied))
 	}
 	if text == whole {

@@ -1,6 +1,7 @@
 package nodes_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -374,5 +375,33 @@ func TestOnlyHoldersWithALeaderGiveRoutesInBatches(t *testing.T) {
 		}
 		f.stop(1, 2)
 		testbed.Eventually(f.T, "a holder without a leader gives no routes", func() bool { return hinted(0) == nil })
+	})
+}
+
+// A subscriber's view drops a group whose replica moves away. The group still exists, and so does the session with it.
+func TestARetryByIDSurvivesTheMoveOfASubscribersReplica(t *testing.T) {
+	withSubscribers(t, func(f *subscribingFleet) {
+		ctx, caller := testbed.WithTime(f.T), f.nodes[3]
+		testbed.NoErrors(f.T, caller.AddConsensusGroup(ctx, "c", 3, testbed.CounterType, fleet.WithPlacement(onSubscribers)))
+		testbed.MustAdd(f.T, caller, "c", 1, 1)
+
+		f.network.Hold(4, 3, 400*time.Millisecond)
+		f.network.Hold(5, 3, 400*time.Millisecond)
+		short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+		_, err := testbed.Add.Call(short, caller, "c", 10)
+		lost, _ := errors.AsType[*group.CallError](err)
+		if lost == nil || lost.CommandID.IsZero() {
+			f.Fatalf("the outcome is known: %v", err)
+		}
+
+		elsewhere := group.Placement{Require: map[string]string{"node": "n4"}}
+		testbed.NoErrors(f.T, caller.SetReplicas(ctx, "c", 1), caller.SetPlacement(ctx, "c", elsewhere))
+		testbed.Eventually(f.T, "the replica has moved", func() bool { return testbed.MembersOf(f.T, f.nodes[0], "n3") == 0 })
+		time.Sleep(2 * time.Second)
+		testbed.MustAdd(f.T, caller, "c", 100, 111)
+		if sum, err := testbed.Add.Call(ctx, caller, "c", 10, group.WithCommandID(lost.CommandID)); sum != 11 || err != nil {
+			f.Errorf("the retry gets %d, %v", sum, err)
+		}
 	})
 }

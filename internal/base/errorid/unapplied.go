@@ -10,14 +10,3 @@ var unappliedMark = markOf("outcome:", "unapplied")
 
 // Unapplied reports whether the error matched ErrUnapplied. Release 5 did not record that.
 func (id ID) Unapplied() bool { return id.hasMark(unappliedMark) }
-
-// ErrLasting is matched by the errors that Lasting returns.
-var ErrLasting = errors.New("a retry cannot help")
-
-// Lasting is errors.New for an error that rejects a call before it is proposed, and that a retry would meet again.
-func Lasting(text string) error { return &lasting{text} }
-
-type lasting struct{ text string }
-
-func (e *lasting) Error() string        { return e.text }
-func (e *lasting) Is(target error) bool { return target == ErrLasting }

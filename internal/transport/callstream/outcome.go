@@ -1,0 +1,113 @@
+package callstream
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
+	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
+)
+
+// Safeguard returns what keeps the attempts of a request from being applied twice, from the client's point of view.
+func (q *Request) Safeguard() attempts.Safeguard {
+	switch {
+	case q.Verb == SessionCommand:
+		return attempts.OwnID
+	case q.Verb != Command:
+		return attempts.Harmless
+	case q.Options.Transaction || group.CommandID(q.Options.CommandID).IsZero():
+		return attempts.Key
+	}
+	return attempts.GivenID
+}
+
+// Judge tells the state machine of a request what a node has answered, and returns the next step. If that is
+// attempts.Unknown, it also removes everything from the answer that says otherwise.
+func (a *Answer) Judge(q *Request, c *attempts.Command) attempts.Step {
+	if !q.Proposed && a.Failure == nil { // the common case needs no look into a transaction's outcome
+		return c.On(attempts.Answered)
+	}
+	_, err := a.failure(q.Options.Transaction)
+	step := c.On(a.event(err))
+	if step == attempts.Unknown {
+		a.leaveOpen(err)
+	}
+	return step
+}
+
+// Doubt is Judge at the node. It protects the clients of releases up to 7, which take some answers for definite that
+// speak only of the last attempt.
+func (a *Answer) Doubt(q *Request) {
+	if q.Proposed {
+		c := attempts.Begin(attempts.Plan{Safeguard: q.Safeguard(), Resumes: true})
+		a.Judge(q, &c)
+	}
+}
+
+// event returns what an answer with the error err means.
+func (a *Answer) event(err error) attempts.Event {
+	f := a.Failure
+	switch {
+	case f == nil || f.Machine:
+		return attempts.OfAnswer(err)
+	case f.Renew, errors.Is(err, errortable.ErrEndedWithoutID):
+		return attempts.GroupEnded
+	case f.Settled, attempts.OfAnswer(err) == attempts.Answered:
+		return attempts.Answered
+	}
+	return attempts.OfFailure(f.Outcome, f.Retry)
+}
+
+// leaveOpen gives an answer with the error err an unknown outcome. Callers rely on an operation's error and on
+// ErrAborted without asking for the outcome, so only their text and their less definite causes stay.
+func (a *Answer) leaveOpen(err error) {
+	if _, ran := errors.AsType[*group.MachineError](err); !ran && !errors.Is(err, group.ErrAborted) {
+		a.Failure.Outcome = group.Unknown
+		return
+	}
+	text := strings.ReplaceAll(err.Error(), group.ErrAborted.Error(), "a group did not answer")
+	a.Body, a.Failure = nil, &Failure{
+		Text:    "an earlier attempt has no answer and may still be applied; the last one has failed: " + quote.Short(text, maxText),
+		Causes:  causesOf(err) &^ causesOf(errors.Join(group.ErrAborted, group.ErrNotFound)),
+		Outcome: group.Unknown,
+	}
+}
+
+// SpellOut adds the reason of a refusal to its text, if it is missing there and the client would otherwise take the refusal for an answer.
+func (a *Answer) SpellOut(q *Request) {
+	if q.ReadsIdentity {
+		return
+	}
+	outcome, err := a.failure(q.Options.Transaction)
+	ran, ok := errors.AsType[*group.MachineError](err)
+	if !ok {
+		return
+	}
+	reason := errortable.Reason(ran)
+	if reason == nil || strings.Contains(ran.Text, reason.Error()) {
+		return
+	}
+	text := reason.Error() + ": " + ran.Text // at the end, callers look for a registered error
+	if a.Failure != nil {
+		a.Failure.Text = text
+		return
+	}
+	a.Body = typedef.OutcomeFormat.Append(nil, outcome.ForCaller(text, ""))
+}
+
+// failure returns the error in an answer, or nil. If a step of a transaction has failed, it also returns the outcome.
+func (a *Answer) failure(transaction bool) (typedef.Outcome, error) {
+	if a.Failure != nil {
+		return typedef.Outcome{}, a.Failure.Err()
+	}
+	if transaction {
+		if o, malformed := typedef.OutcomeFormat.Decode(a.Body); malformed == nil && o.Failed {
+			return o, errorid.Attach(&group.MachineError{Text: string(o.Failure)}, o.Identity())
+		}
+	}
+	return typedef.Outcome{}, nil
+}
