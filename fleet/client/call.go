@@ -125,7 +125,7 @@ func (k *call) failed(err error) error {
 	if isAnswer(err) {
 		return err
 	}
-	e := &group.CallError{Op: k.op, Group: k.request.Name, Attempts: k.tries, Outcome: k.attempts.Outcome(err), Err: err}
+	e := &group.CallError{Op: k.op, Group: k.request.Name, Attempts: k.tries, Outcome: k.attempts.Conclude(err), Err: err}
 	if k.attempts.Doubtful() {
 		e.CommandID = k.id
 	}

@@ -357,7 +357,9 @@ func (g *Group) request(ctx context.Context, name string, r *protocol.Request, o
 		g.beginAnew(name)
 	}
 	op := "request"
-	if r.RunsCommand() {
+	if r.Begins() {
+		op = "transaction"
+	} else if r.RunsCommand() {
 		op = "command"
 		g.name(op, r.Body)
 	}

@@ -342,7 +342,7 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 		refused.Err = group.ErrNoGroup
 	case want != "" && want != g.typ.TypeName():
 		refused.Err = fmt.Errorf("group %q is of type %q and not of type %q: %w", name, g.typ.TypeName(), want, group.ErrWrongType)
-	case op == "command" && len(body) > limit:
+	case (op == "command" || op == "transaction") && len(body) > limit:
 		refused.Attempts = 1
 		refused.Err = fmt.Errorf("group %q: the command has %d bytes, and MaxCommandBytes allows %d: %w", name, len(body), limit, group.ErrCommandTooLarge)
 	case op == "command" && !g.isObject() && g.live.Build.Definition() != nil && !g.live.Build.MayTranslate():

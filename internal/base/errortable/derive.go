@@ -57,8 +57,11 @@ func RetryOf(err error) Retry {
 	if Any(err, func(r *Row) bool { return r.Retry == OnlyByClient }) {
 		return OnlyByClient
 	}
-	if r := First(err, func(r *Row) bool { return r.Retry != NoRetry }); r != nil {
+	if r := First(err, func(r *Row) bool { return r.Retry == Anywhere || r.Retry == OnlyByNode }); r != nil {
 		return r.Retry
+	}
+	if Any(err, func(r *Row) bool { return r.Retry == ByClient }) {
+		return ByClient
 	}
 	return NoRetry
 }

@@ -1,6 +1,7 @@
 package errortable
 
 import (
+	"context"
 	"errors"
 	"reflect"
 	"slices"
@@ -41,6 +42,18 @@ func TestEveryErrorHasThePropertiesOfItsRow(t *testing.T) {
 		}
 		if r.Name != "" && KeyOf(r.Err) != r.Key {
 			t.Errorf("%q has the key rule %d, and its row says %d", r.Err, KeyOf(r.Err), r.Key)
+		}
+	}
+}
+
+// A lookup returns ErrNobodyToAsk together with the last holder's error, and a call that is over has its last error.
+func TestOnlyTheEndOfACallOrItsNodeStopsARetry(t *testing.T) {
+	for _, r := range rows {
+		stops := slices.Contains([]error{context.Canceled, context.DeadlineExceeded, ErrNodeClosed}, r.Err)
+		for _, retried := range []error{ErrNobodyToAsk, ErrNoAnswer} {
+			if got := RetryOf(errors.Join(retried, r.Err)); (got == Anywhere || got == OnlyByNode) == stops {
+				t.Errorf("%q together with %q: %d", retried, r.Err, got)
+			}
 		}
 	}
 }

@@ -102,7 +102,9 @@ const (
 	Anywhere
 	// OnlyByNode errors are retried by a node. A client passes them on, so that its caller slows down.
 	OnlyByNode
-	// OnlyByClient errors end the call at a node, whatever else they match. A client asks another node.
+	// ByClient errors make a client ask another node. The node itself goes by the other rows that the error matches.
+	ByClient
+	// OnlyByClient is like ByClient, but ends the call at the node whatever else the error matches.
 	OnlyByClient
 )
 
@@ -184,13 +186,13 @@ func add(r Row) error {
 	return r.Err
 }
 
-// addInternal adds an error that no operation can return, because programs cannot name it.
+// addInternal adds an error that arises only outside of operations, which decides three of its properties.
 func addInternal(r Row) error {
 	r.Origin, r.Key, r.Own = Fleet, Stored, AsText
 	return add(r)
 }
 
-// addAdministrative adds an error of an administrative request, which proves nothing about commands.
+// addAdministrative adds an error that is no part of any command, which decides all that concerns commands.
 func addAdministrative(r Row) error {
 	r.Outcome, r.Earlier, r.Duration, r.Retry = Unknown, Open, ByOutcome, NoRetry
 	r.Key, r.Own, r.Cause = Stored, AsText, Other

@@ -14,8 +14,11 @@ func (e *specialCase) Error() string { return e.text }
 func (e *specialCase) Unwrap() error { return e.general }
 
 // Errorf is like fmt.Errorf, but the error also matches reason. Use it where the advice in the text of reason would
-// mislead.
+// mislead. reason may be nil.
 func Errorf(reason error, format string, args ...any) error {
+	if reason == nil {
+		return fmt.Errorf(format, args...)
+	}
 	return &reworded{fmt.Errorf(format, args...), reason}
 }
 

@@ -369,7 +369,7 @@ var (
 	})
 	ErrNotActive = addInternal(Row{
 		Err:     errors.New("this node is not active in a fleet: activate it first"),
-		Outcome: Unknown, Earlier: Open, Duration: ByOutcome, Retry: OnlyByClient, Cause: Other, HTTP: unavailable,
+		Outcome: Unknown, Earlier: Open, Duration: ByOutcome, Retry: ByClient, Cause: Other, HTTP: unavailable,
 	})
 	ErrNodeClosed = addInternal(Row{
 		Err:     errors.New("the node is closed"),

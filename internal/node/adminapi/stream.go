@@ -63,8 +63,10 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 	if err != nil {
 		a.Failure = n.failure(q, err)
 		a.Failure.Renew = renew
-		// With an ID, the router has begun in doubt, and so speaks for all attempts.
-		if q.Proposed && q.Safeguard() != attempts.Key && a.Failure.Outcome != group.Unknown && !a.Failure.Machine {
+		// With an ID, the router has begun in doubt, so any outcome that it is sure of holds for all attempts.
+		sharesID := q.Proposed && q.Safeguard() != attempts.Key
+		definite := a.Failure.Outcome != group.Unknown && !n.cannotCreate(q, err)
+		if sharesID && definite && !a.Failure.Machine {
 			a.Failure.Settled, a.Failure.Retry = true, false
 		}
 	}
@@ -227,21 +229,28 @@ func notSent(err error) error {
 	return &group.CallError{Outcome: router.ReadOutcome(err), Err: err}
 }
 
+// cannotCreate reports whether a request has failed only because this node lacks the type of a group that it needs.
+func (n *Node) cannotCreate(q *callstream.Request, err error) bool {
+	lacksType := q.OnDemand && n.GroupTypes[q.Options.Type] == nil
+	return lacksType && errors.Is(err, group.ErrNoGroup) && group.OutcomeOf(err) == group.Final
+}
+
 // failure describes the error of a request, and says whether the client should try again.
 func (n *Node) failure(q *callstream.Request, err error) *callstream.Failure {
 	f := callstream.FailureOf(err)
+	fromOperation, retry := f.Identity != "", errortable.RetryOf(err)
 	switch {
 	case f.Machine:
-	case q.OnDemand && n.GroupTypes[q.Options.Type] == nil && errors.Is(err, group.ErrNoGroup) && f.Outcome == group.Final:
+	case n.cannotCreate(q, err):
 		f = callstream.Refusal(group.NotProposed, n.unknownType(q.Options.Type))
 		f.Retry = true // during a deploy, another node can create the group
-	case f.Outcome == group.Final, errors.Is(err, group.ErrAborted), f.Identity != "": // the last is an operation's own
+	case f.Outcome == group.Final, errors.Is(err, group.ErrAborted), fromOperation:
 	case n.Live() != nil:
 		f.Retry = true
-	case errortable.RetryOf(err) == errortable.OnlyByNode: // only a command in doubt goes on, to learn its outcome
+	case retry == errortable.OnlyByNode: // only a command in doubt goes on, to learn its outcome
 		f.Retry = q.Proposed || f.Outcome == group.Unknown
 	default:
-		f.Retry = errortable.RetryOf(err) == errortable.OnlyByClient || router.Retriable(err)
+		f.Retry = retry == errortable.ByClient || retry == errortable.OnlyByClient || router.Retriable(err)
 	}
 	return f
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/transport/attempts"
@@ -124,9 +125,9 @@ func (w *waiter[S, A, R, V]) call(ctx context.Context, c caller, name string, co
 	}
 	wait, stop := c.limited(ctx)
 	defer stop()
-	keyed, tried := options.Key != "", false
+	keyed, tried, stored := options.Key != "", false, false
 	defer func() {
-		if tried && keyed {
+		if tried && keyed && !stored && err != nil {
 			err = inDoubt(name, err)
 		}
 	}()
@@ -146,6 +147,7 @@ func (w *waiter[S, A, R, V]) call(ctx context.Context, c caller, name string, co
 			}
 			answer, err := c.Caller.Command(ctx, name, command, attempt...)
 			if err != nil || over || !w.missed(arg, answer, keyed) {
+				stored = attempts.OfAnswer(err) == attempts.Answered
 				return answer, err
 			}
 			tried = true
@@ -169,18 +171,16 @@ func (w *waiter[S, A, R, V]) call(ctx context.Context, c caller, name string, co
 
 func tentative(o calloption.Options) calloption.Options { o.Tentative = true; return o }
 
-// inDoubt makes the outcome of a call unknown that fails after a tentative attempt. A client may have sent that attempt twice, and nothing keeps the
-// other copy from being applied while the key is free.
+// inDoubt makes the outcome of a call unknown that fails after a tentative attempt, with an error that its key does not
+// store. A client may have sent that attempt twice, and the other copy can still be applied while the key is free.
 func inDoubt(name string, err error) error {
-	c := attempts.Begin(attempts.Plan{Safeguard: attempts.Key, Resumes: true})
-	if group.OutcomeOf(err) == group.Unknown || c.On(attempts.OfAnswer(err)) == attempts.Answer {
+	if group.OutcomeOf(err) == group.Unknown {
 		return err
-	}
-	if _, ran := errors.AsType[*group.MachineError](err); ran {
-		err = errors.New(err.Error()) // or else it would pass for the answer
 	}
 	if call, ok := errors.AsType[*group.CallError](err); ok {
 		err = call.Err
+	} else if _, ran := errors.AsType[*group.MachineError](err); ran { // callers would take that for the answer
+		err = errortable.Errorf(errortable.Reason(err), "%v", err)
 	}
 	return &group.CallError{Op: "command", Group: name, Outcome: group.Unknown, Err: err}
 }

@@ -253,8 +253,8 @@ func (c *commandCall) follow(ctx context.Context, o *calloption.Options, d decis
 		}
 		return c.awaitRetry(ctx, o, d)
 	}
-	if errors.Is(d.err, group.ErrNoGroup) && d.step != attempts.Retry { // the next attempt differs, so it need not wait
-		return d
+	if turnsElsewhere := d.step != attempts.Retry && errors.Is(d.err, group.ErrNoGroup); turnsElsewhere {
+		return d // the next attempt has another group or another request, so it need not wait
 	}
 	return c.awaitRetry(ctx, o, d)
 }
@@ -273,7 +273,8 @@ func (c *commandCall) awaitRetry(ctx context.Context, o *calloption.Options, d d
 			return c.decide(attempts.DeadlinePassed, err)
 		}
 	}
-	if c.last = d.err; errors.Is(d.err, group.ErrSessionExpired) {
+	c.last = d.err
+	if errors.Is(d.err, group.ErrSessionExpired) {
 		c.last = errUnknownID
 	}
 	if err := c.pause(ctx, d.err); err != nil {
@@ -300,8 +301,8 @@ const lockedPrepareRounds = 6
 // fallsBack reports whether a failed attempt ends the call, see directRetryTime. The prepare of a direct transaction
 // ends when it expires, unless its steps may be running.
 func (c *commandCall) fallsBack(err error) bool {
-	unsent, locked := !c.attempts.Doubtful(), errors.Is(err, errortable.ErrLocked)
-	if c.command.Request && (unsent || locked) {
+	certain, locked := !c.attempts.Doubtful(), errors.Is(err, errortable.ErrLocked)
+	if c.command.Request && (certain || locked) {
 		r, _ := protocol.DecodeRequest(c.command.Body)
 		if r.PreparesDirect() {
 			return c.router.Clock.Now().UnixNano() > r.Expires()
@@ -310,7 +311,7 @@ func (c *commandCall) fallsBack(err error) bool {
 			return c.rounds >= lockedPrepareRounds
 		}
 	}
-	return unsent && !c.fallBackAt.IsZero() && c.router.Exec.Now().After(c.fallBackAt)
+	return certain && !c.fallBackAt.IsZero() && c.router.Exec.Now().After(c.fallBackAt)
 }
 
 // conclude releases the ID of a command that has its outcome, and chooses the words for a group that is gone.
@@ -334,7 +335,7 @@ func (c *commandCall) report(d decision) ([]byte, error) {
 		return nil, d.err
 	}
 	failure := &group.CallError{
-		Op: "command", Group: c.name, Attempts: c.tries, Outcome: c.attempts.Outcome(d.err), Err: c.router.withNames(d.err),
+		Op: "command", Group: c.name, Attempts: c.tries, Outcome: c.attempts.Conclude(d.err), Err: c.router.withNames(d.err),
 	}
 	if c.attempts.Doubtful() {
 		failure.CommandID = c.command.ID

@@ -196,9 +196,9 @@ func (c *commandCall) discardEmpty(ctx context.Context, o *calloption.Options, e
 		call.run(ctx, &calloption.Options{Group: g}) // at worst an empty group stays
 	}
 	switch failed := !o.Request && err != nil; {
-	case failed && c.attempts.Outcome(err) == group.Final:
+	case failed && c.attempts.Conclude(err) == group.Final:
 		discard(ctx, c.deadline)
-	case failed && c.attempts.Outcome(err) == group.NotProposed, // it must return at once, and its time may be over
+	case failed && c.attempts.Conclude(err) == group.NotProposed, // it must return at once, and its time may be over
 		o.Request && err == nil && locks(c.command.Body): // a transaction may fail or only read, which shows when its lock is released
 		r.Exec.Background(func(ctx context.Context) { discard(ctx, r.Exec.Now().Add(3*r.Timeout)) })
 	}

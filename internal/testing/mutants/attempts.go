@@ -1,39 +1,29 @@
 package mutants
 
-const (
-	attemptsFile = "internal/transport/attempts/command.go"
-	allHistories = "./internal/transport/attempts -run ^TestHazard480_"
-)
-
-// inAttempts returns a bug that the exhaustive check of package attempts finds.
-func inAttempts(name, file, old, new string) Mutant {
+// inAttempts returns a bug that a scripted schedule of package coordinator finds.
+func inAttempts(name, file, old, new, test string) Mutant {
 	return Mutant{
-		Name: name, Hazard: 480, File: file, Old: old, New: new, Level: ByTest, CaughtBy: allHistories,
-		Why: "an attempt must arrive after its call has returned, and the group must change in between",
+		Name: name, Hazard: 230, File: file, Old: old, New: new, Level: ByTest, CaughtBy: "./internal/replica/coordinator -run ^Test" + test,
+		Why: "it needs a conflict and one order of requests, or only leads to an abort, which the model allows",
 	}
 }
 
-// attemptMutants give a caller a definite outcome while an attempt can still be applied.
+// attemptMutants are bugs of transactions that ask all groups at once: direct ones, and those that release 5 has begun.
 var attemptMutants = []Mutant{
-	inAttempts("not-found-covers-all-attempts", "internal/transport/attempts/errors.go",
-		"errortable.KeyOf(err) == errortable.Stored", "!errortable.IsRefusal(err)"),
-	inAttempts("key-stores-every-answer", attemptsFile, "if c.safeguard == Key { // a late", "if false { // a late"),
-	inAttempts("deadline-forgets-the-attempt-in-flight", attemptsFile, "if e == DeadlinePassed {", "if false {"),
-	inAttempts("lingering-group-is-gone", attemptsFile,
-		"c.state = Withdrawing\n\t\treturn Withdraw", "return c.end(Final)"),
-	inAttempts("removed-group-has-applied-nothing", attemptsFile,
-		"has forgotten it\n\t\treturn c.end(Unknown)", "has forgotten it\n\t\treturn c.end(Final)"),
-	inAttempts("node-ignores-the-doubt-of-its-client", attemptsFile, "(p.Resumes && p.Safeguard != Harmless)", "false"),
-	inAttempts("removal-proves-what-an-end-does", "internal/transport/attempts/errors.go",
-		"case earlier == errortable.NeverApplied:",
-		"case earlier == errortable.NeverApplied, errors.Is(err, errortable.ErrRemoved):"),
-	inDelays("late-attempt-follows-not-found", "internal/transport/attempts/errors.go",
-		"keyHasIt := fromOperation &&", "keyHasIt := errors.Is(err, group.ErrNotFound) || fromOperation &&"),
-}
-
-// inDelays returns a bug that the model finds when the attempts of a client arrive late.
-func inDelays(name, file, old, new string) Mutant {
-	m := foundByModel(name, file, old, new, "Client", "delays,creation,added,keys,transactions")
-	m.Hazard = 480
-	return m
+	inAttempts("parallel-prepare-takes-a-held-lock", "internal/state/rsm/transaction/direct.go",
+		"r.NoWait && c.Locked() {", "r.NoWait && c.Holder() == r.Transaction {", "PollsReleaseLaterNames"),
+	inAttempts("attempt-decides-after-its-end", "internal/state/rsm/transaction/protocol.go",
+		" || l.Attempt != d.Attempt {", " {", "AttemptsThatAreOver"),
+	inAttempts("ordered-prepare-leaves-the-lock-to-a-release", "internal/state/rsm/transaction/protocol.go",
+		"l.Attempt = protocol.Ordered", "l.Attempt = protocol.Parallel", "AttemptsSurviveLate"),
+	inAttempts("release-drops-the-lock-of-another-attempt", "internal/state/rsm/transaction/protocol.go",
+		" && l.Attempt == attempt {", " {", "AttemptsSurviveLate"),
+	inAttempts("late-fallback-moves-the-conflict", "internal/state/rsm/transaction/protocol.go",
+		" && l.Attempt == protocol.Parallel {", " {", "AttemptsFallBackOnlyOnce"),
+	inAttempts("next-leader-waits-with-later-locks", "internal/replica/coordinator/coordinate.go",
+		`if c.lock.Conflict != "" {`, `if c.lock.Conflict != "" && false {`, "AttemptsOfTheNextLeader"),
+	inAttempts("failure-counts-while-earlier-groups-are-free", "internal/replica/coordinator/poll.go",
+		"if b.Token, b.failed = 0, false; b.mayBeLocked {", "if b.failed {\nreturn\n}\nif b.Token = 0; b.mayBeLocked {", "PollsReportTheFirstFailure"),
+	inAttempts("inquiry-releases-an-earlier-name", "internal/replica/coordinator/protocol.go",
+		"participant > conflict {", "participant != conflict {", "AttemptsSurviveLate"),
 }

@@ -9,7 +9,8 @@ const (
 	// OwnID means that all attempts share an ID from the caller's session with one group. The caller can take another.
 	OwnID Safeguard = iota
 	// GivenID is the ID of an earlier call, which the application repeats. It begins in doubt. The caller does not know
-	// the ID's group, and may ask any, because a group refuses the IDs of others with SessionExpired.
+	// the ID's group, and may ask any, because a group refuses the IDs of others with SessionExpired. That event
+	// therefore leads to AskingFormer. Where an OwnID would be renewed, the outcome is NotProposed.
 	GivenID
 	// ClientID is an ID that a node sends for a client. Only the client can take another, or create the group.
 	ClientID
@@ -27,7 +28,8 @@ type State uint8
 const (
 	// Clear means that no attempt has been applied or will be.
 	Clear State = iota
-	// Sending means that one attempt is on its way, and that no other can be applied.
+	// Sending means that one attempt is on its way, and that no other can be applied. A command that is in doubt keeps
+	// its state while it sends, because that attempt adds nothing to the doubt.
 	Sending
 	// InDoubt means that an earlier attempt has no answer.
 	InDoubt
@@ -42,7 +44,8 @@ const (
 // A Plan describes a command before its first event.
 type Plan struct {
 	Safeguard Safeguard
-	// Creates says that the command creates its group if there is none, and wakes it if it lingers.
+	// Creates says that the command wakes its group if that lingers. Unless it has a ClientID, it also creates the group
+	// if there is none. With a Key, the node does both.
 	Creates bool
 	// Resumes says that somebody else has sent attempts that have no answer. A GivenID implies it.
 	Resumes bool
@@ -142,8 +145,9 @@ func (c *Command) On(e Event) Step {
 	panic("attempts: unknown event")
 }
 
-// OnDropped is On for the answer of a leader that has dropped so many copies of the command, including this attempt.
-// The group has not stored that answer, so it counts only if no other copy is left.
+// OnDropped takes the answer of a leader that has declined a transaction without writing to its log. copies is how many
+// attempts it has discarded, including this one. The group has not stored that answer, so it counts only if no other
+// attempt is left.
 func (c *Command) OnDropped(copies int) Step {
 	if noneLeft := copies > int(c.unanswered); noneLeft {
 		return c.On(Answered)
@@ -152,8 +156,8 @@ func (c *Command) OnDropped(copies int) Step {
 }
 
 func (c *Command) onWithdrawn() Step {
-	if c.safeguard == GivenID { // the application can send the command again without the ID
-		return c.end(NotProposed)
+	if c.safeguard == GivenID || c.creates { // the ID is used up, and another one would help
+		return c.onGroupEnded()
 	}
 	return c.end(Final) // as if the first attempt had found the group lingering
 }

@@ -11,14 +11,18 @@
 //     success here.)
 //
 // Both follow from one rule. A failure usually speaks only of the attempt that got it. So once an attempt has gone
-// without an answer, the command is in doubt: it keeps its ID, goes to no other group, and can only end as Unknown.
-// Three things resolve the doubt, because they cover all attempts:
+// without an answer, the command is in doubt: it never takes a new ID, and ends as Unknown unless the doubt is
+// resolved. Three things do that, because they cover all attempts:
 //
 //   - an answer that the group has stored for the command, and so gives to every later attempt too;
 //   - a group that has ended for good without applying the command;
 //   - a withdrawal, which uses up the command's ID with a request that does nothing.
 //
+// The last two need an ID that all attempts share, so with a Key only the first applies.
+//
 // # States
+//
+// These are the transitions of a command with an OwnID. Each [Safeguard] says how its commands differ.
 //
 //	          Sent             NoAnswer             NoGroup, OtherGroup
 //	Clear ───────────► Sending ────────► InDoubt ─────────────────────────► AskingFormer
@@ -27,7 +31,7 @@
 //	  │      RefusedForNow                  ▼              NoGroup, OtherGroup  │   │
 //	  │                                 Withdrawing ────────────────────────────┘   │
 //	  │                                                                             │
-//	  └──────────────────────── GroupEnded, in any state ───────────────────────────┘
+//	  └────────────────────── GroupEnded, from any state ───────────────────────────┘
 //
 // Every state can go to Over. The scripts in testdata walk through the common cases, and a test tries every short
 // history against a model of a group.

@@ -16,7 +16,7 @@ func OfAnswer(err error) Event {
 	}
 	_, fromOperation := errors.AsType[*group.MachineError](err)
 	keyHasIt := fromOperation && errortable.KeyOf(err) == errortable.Stored
-	keyIsTaken := errortable.EarlierOf(err) == errortable.NeverApplied
+	keyIsTaken := errortable.EarlierOf(err) == errortable.NeverApplied // ErrKeyReused, which every attempt gets
 	if keyHasIt || keyIsTaken {
 		return Answered
 	}
@@ -27,19 +27,19 @@ func OfAnswer(err error) Event {
 // reached a log, and retry that another attempt can help.
 func OfAttempt(err error, mayBeApplied, retry bool) Event {
 	switch earlier := errortable.EarlierOf(err); {
-	case earlier == errortable.NeverApplied:
+	case earlier == errortable.NeverApplied: // ErrEnded
 		return GroupEnded
 	case earlier == errortable.Forgotten:
 		return SessionExpired
 	case mayBeApplied:
 		return OfFailure(group.Unknown, retry)
-	case errortable.Any(err, rejectsCall): // only this leader's build cannot read the command
+	case errortable.Any(err, isUnreadable): // before it was proposed, so another build may accept it
 		return Refused
 	}
 	return OfLookup(err, retry)
 }
 
-func rejectsCall(r *errortable.Row) bool { return r.Own == errortable.RejectsCall }
+func isUnreadable(r *errortable.Row) bool { return r.Own == errortable.RejectsCall }
 
 // OfLookup returns the event for a failure to find the group.
 func OfLookup(err error, retry bool) Event {
@@ -76,8 +76,9 @@ func OfFailure(outcome group.Outcome, retry bool) Event {
 	return Refused
 }
 
-// Outcome ends the command, unless it is over, and returns what its caller is told. err is the error of the call.
-func (c *Command) Outcome(err error) group.Outcome {
+// Conclude ends the command, unless it is over, and returns what its caller is told. err is the error of the call. The
+// outcome of an Answer is unknown only if it says so itself, as when a group has dropped a large result.
+func (c *Command) Conclude(err error) group.Outcome {
 	switch c.On(DeadlinePassed) {
 	case Answer:
 		if outcome := group.OutcomeOf(err); outcome != group.Unknown || !errortable.IsRefusal(err) {

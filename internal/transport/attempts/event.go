@@ -17,14 +17,14 @@ const (
 
 	// NoAnswer means that the attempt may have been applied or may still be, and that another one can help.
 	NoAnswer
-	// Failed is NoAnswer if another attempt cannot help.
+	// Failed is like NoAnswer, but another attempt cannot help.
 	Failed
 
 	// RefusedForNow means that the attempt was not applied or could not be sent, and that another one can help.
 	RefusedForNow
-	// Refused is RefusedForNow if only a later call can help, for example because the type has too many groups.
+	// Refused means that the attempt was not applied, and that only a later call can help, as when a type is full.
 	Refused
-	// RefusedForGood is RefusedForNow if the call itself is wrong.
+	// RefusedForGood means that the attempt was not applied, because the call itself is wrong.
 	RefusedForGood
 
 	// SessionExpired means that the group does not know the command's ID, and will apply no attempt with it from now on.
@@ -70,7 +70,8 @@ const (
 	NotProposed
 	// Final means that the command is never applied, and that the same call would fail again.
 	Final
-	// HandBack is NotProposed for a ClientID. It tells the client to retry with a new ID.
+	// HandBack takes the place of Renew and Create for a ClientID. The command is never applied under that ID, and the
+	// client retries with a new one.
 	HandBack
 	// Unknown means that the command may have been applied, or may still be.
 	Unknown

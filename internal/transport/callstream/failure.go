@@ -104,8 +104,8 @@ func (f *Failure) Err() error {
 			e.causes = append(e.causes, cause)
 		}
 	}
-	if f.Outcome == group.NotProposed && f.Identity == "" &&
-		strings.HasSuffix(f.Text, errortable.ErrEndedWithoutID.Error()) {
+	refusedByFleet := f.Outcome == group.NotProposed && f.Identity == ""
+	if refusedByFleet && strings.HasSuffix(f.Text, errortable.ErrEndedWithoutID.Error()) {
 		e.causes = append(e.causes, errortable.ErrEndedWithoutID) // release 7 has no bit for it
 	}
 	return e

@@ -31,8 +31,8 @@ func (a *Answer) Judge(q *Request, c *attempts.Command) attempts.Step {
 	if !q.Proposed && a.Failure == nil { // the common case needs no look into a transaction's outcome
 		return c.On(attempts.Answered)
 	}
-	_, err := a.failure(q.Options.Transaction)
-	step := c.On(a.event(err))
+	outcome, err := a.failure(q.Options.Transaction)
+	step := c.On(a.event(outcome, err))
 	if step == attempts.Unknown {
 		a.leaveOpen(err)
 	}
@@ -48,10 +48,12 @@ func (a *Answer) Doubt(q *Request) {
 	}
 }
 
-// event returns what an answer with the error err means.
-func (a *Answer) event(err error) attempts.Event {
+// event returns what an answer means, given what failure has returned.
+func (a *Answer) event(outcome typedef.Outcome, err error) attempts.Event {
 	f := a.Failure
 	switch {
+	case outcome.IsKeyConflict(): // a node reports that for contended unique keys, without any entry in a log
+		return attempts.AnsweredWithoutKey
 	case f == nil || f.Machine:
 		return attempts.OfAnswer(err)
 	case f.Renew, errors.Is(err, errortable.ErrEndedWithoutID):

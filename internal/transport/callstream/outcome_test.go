@@ -29,6 +29,7 @@ func TestARefusalIsUnknownWhileAnEarlierAttemptHasNoAnswer(t *testing.T) {
 		"aborted":         {Answer{Failure: Refusal(group.NotProposed, fmt.Errorf("b: %w", group.ErrAborted))}, true, false},
 		"refused command": {Answer{Failure: FailureOf(&group.MachineError{Text: full})}, true, true},
 		"not found":       {Answer{Failure: FailureOf(uncreated)}, true, false},
+		"contended key":   {step(typedef.KeyConflict), true, false},
 		"refused step":    {step(full), true, true},
 		"error":           {Answer{Failure: FailureOf(&group.MachineError{Text: "too poor"})}, false, false},
 		"error of a step": {step("too poor"), false, false},

@@ -178,6 +178,13 @@ func TestTheFleetRejectsACallAlikeInEveryWay(t *testing.T) {
 	w.fake.Add("note", plain)
 
 	huge := fmt.Sprintf("%q", strings.Repeat("x", group.Config{}.WithDefaults().MaxCommandBytes+1))
+	half := strings.Repeat("x", len(huge)/2)
+	err := w.agree(t, "a large transaction", func(c group.Caller) error {
+		return group.Transact(ctx, c, write.On("note", half), write.On("note", half))
+	})
+	if !errors.Is(err, group.ErrCommandTooLarge) {
+		t.Errorf("a large transaction gets %v", err)
+	}
 	types := map[string]group.Type{"saving": s, "plain": plain, "scarce": scarce}
 	for want, o := range map[error]httpapi.Operation{
 		group.ErrNoGroup:          {Type: "plain", Group: "nobody", Name: write.Name(), Argument: []byte(`""`)},
