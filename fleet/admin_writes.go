@@ -56,6 +56,8 @@ func (n adminNode) Writes() []httpapi.Binding {
 			a.Timers, err = n.CancelTimers(ctx, f)
 			return a, err
 		}),
+		httpapi.RetryTimers.Answers(n.timersFromAPI(false)),
+		httpapi.DiscardTimers.Answers(n.timersFromAPI(true)),
 		httpapi.SkipItem.Answers(func(ctx context.Context, _ string, which view.ConsumerItem) (httpapi.SkipAnswer, error) {
 			return httpapi.SkipAnswer{Items: 1}, n.SkipItem(ctx, which)
 		}),
@@ -111,6 +113,15 @@ func (n adminNode) addManyFromAPI(ctx context.Context, _ string, b httpapi.AddGr
 		err = httpapi.NewError(httpapi.KindExists, "", err)
 	}
 	return httpapi.AddedAnswer{Added: added}, err
+}
+
+func (n adminNode) timersFromAPI(
+	discard bool,
+) func(context.Context, string, view.FailingTimerFilter) (httpapi.TimersAnswer, error) {
+	return func(ctx context.Context, _ string, f view.FailingTimerFilter) (a httpapi.TimersAnswer, err error) {
+		a.Timers, err = n.retryTimers(ctx, f, discard)
+		return a, failed(err, "change failed timers")
+	}
 }
 
 func (n adminNode) changeFromAPI(ctx context.Context, _ string, b httpapi.ChangeGroupsBody) error {

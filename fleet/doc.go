@@ -76,7 +76,7 @@
 //
 // # Manage background work
 //
-//   - Timers: [Node.Timers], [Node.CancelTimers].
+//   - Timers: [Node.Timers], [Node.CancelTimers], [Node.FailingTimers], [Node.RetryTimers].
 //   - Effects and stream consumers: [Node.Effects], [Node.RetryEffects], [Node.CancelEffects], [Node.SkipItem].
 //   - Messages between groups: [Node.Messages], [Node.CancelMessages].
 //

@@ -62,6 +62,7 @@ func (n *Node) GroupRows(ctx context.Context, name string, f view.RowFilter) (vi
 
 // Timers returns a page of the pending timers of a group, by operation and then by key. A timer that is pending all the time is on exactly one page, also if
 // it recurs or is replaced meanwhile. The leader answers, with every command that was acknowledged before the call. The call creates and begins no group.
+// With q.Failed, the page has the failed timers instead.
 //
 // The error is [ErrNoGroup] if there is none, and [group.ErrInvalidArgument] for a query that is not valid.
 func (n *Node) Timers(ctx context.Context, q view.TimerQuery) (view.Timers, error) {

@@ -71,7 +71,7 @@
 //
 // # Do work later, or outside the fleet
 //
-//   - [Operation.Schedule] and [Operation.ScheduleEvery] set timers that run a command exactly once at each time.
+//   - [Operation.Schedule] and [Operation.ScheduleEvery] set timers that run a command later, or repeatedly.
 //   - [Effect] declares an action with side effects, such as sending an email. [Action.Do] starts it from a command, and it
 //     runs at least once after the command has committed.
 //

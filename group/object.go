@@ -24,7 +24,9 @@ const (
 //
 // A command that returns an error or panics leaves nothing behind: no change, timer or effect. The caller gets a [MachineError], which may match
 // [ErrPanicked], [ErrStateTooLarge], [ErrCannotEncode] or [ErrStateMismatch]. A timer that returns an error runs again after 1 s, 2 s, 4 s and so on, up
-// to 10 times. One that meets these errors, or finds no room, runs again until it does not. An argument with a field that the leader's build lacks is refused with [ErrInvalidArgument].
+// to 10 times, and is then kept as a failed timer, see [Operation.Schedule]. One that meets these errors, or finds no
+// room, runs again until it does not.
+// An argument with a field that the leader's build lacks is refused with [ErrInvalidArgument].
 //
 // The state is decoded before each command and encoded after it, so it should be small, see [Definition.MaxStateBytes]. Only the change is replicated. Queries
 // read a decoded copy. A state with a Rebuild, Restore or unmarshal method of its own is also decoded after each command, to see that this works.

@@ -12,9 +12,14 @@ import (
 // Schedule has the group run this command at a later time, without a caller. Call it inside a command of the same type, with
 // that command's Meta. key tells the timers of an operation apart: a new timer replaces the pending one with the same key.
 //
-// Timers are part of the replicated state. A timer fires exactly once and not before its time, usually within 100 ms after
-// it, whichever node leads then. If the group has no leader at that time, the timer fires as soon as there is one. Timers
-// fire in the order of their times. The result of the command is dropped.
+// Timers are part of the replicated state. A timer takes effect once and not before its time, usually within 100 ms
+// after it, whichever node leads then. If the group has no leader at that time, the timer fires as soon as there is
+// one. Timers fire in the order of their times. The result of the command is dropped.
+//
+// If the command of an object returns an error, it runs again after 1 s, 2 s, 4 s and so on, up to 10 times. The
+// object then keeps it as a failed timer, which is reported until an operator retries or discards it, or Schedule or
+// Cancel is called with its key. Failed timers are not pending, and do not keep [OnDemand].RemoveAfter from ending
+// the object. It keeps up to 10 000 of them, with 16 MiB of arguments, and reports further ones as lost.
 //
 // A group can have 100 000 timers, with 64 MiB of arguments. The error for more is [ErrTooManyPending]. A key has at most 200
 // bytes.
@@ -100,7 +105,7 @@ func (o *operation) timers(meta *Meta) ([]Timer, error) {
 	return all, nil
 }
 
-// Cancel removes the pending timer of this command with the key, if there is one. Call it like Schedule.
+// Cancel removes the pending or failed timer of this command with the key, if there is one. Call it like Schedule.
 func (o *Operation[S, A, R]) Cancel(meta Meta, key string) { o.core.cancel(&meta, key) }
 
 func (o *operation) cancel(meta *Meta, key string) {

@@ -234,6 +234,9 @@ func (a *app) printGroup(s view.GroupStatus) error {
 	facts.add("target", strings.Join(s.Target, " "))
 	if s.Pending != nil {
 		facts.add("timers", s.Pending.Timers)
+		if s.Pending.FailedTimers > 0 {
+			facts.add("failed timers", s.Pending.FailedTimers)
+		}
 		facts.add("effects", s.Pending.Effects)
 		addLedger(facts, s.Pending.Ledger)
 	}
@@ -289,9 +292,10 @@ func (a *app) printPending(p *view.Pending) {
 		if t.Waits {
 			due += " (waits for a build)"
 		}
-		timers.add(t.Operation, t.Key, due)
+		timers.add(t.Operation, t.Key, due+failureNote(t.Failure))
 	}
 	a.printSection(timers)
+	a.printSection(failedTimersGrid(p.FirstFailed))
 	effects := &grid{header: []string{"EFFECT", "KEY", "FAILURES", "LAST ERROR"}}
 	for _, e := range p.OldestEffects {
 		effects.add(e.Action, e.Key, e.Failures, e.Error)

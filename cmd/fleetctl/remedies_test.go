@@ -100,6 +100,26 @@ var scenarios = map[string]scenario{
 		}
 		c.awaitGone("timers_wait", "")
 	}},
+	"timers keep failing": {[]string{"failingTimerProblem: timer retry", "failingTimerProblem: timer discard"}, 1,
+		func(c *clinic) {
+			c.faults.Store(1 << 30)
+			for _, name := range []string{"g", "h"} {
+				c.ctl("group", "add", name, "--type", "alarm")
+				c.ctl("call", name, "wind")
+			}
+			c.eventually("both timers have failed", func() bool {
+				c.Advance(10 * time.Minute)
+				return strings.Count(c.ctl("timer", "failures"), "\t0\t1\tring\tk\t") == 2
+			})
+			if out := c.ctl("timer", "ls", "g", "--failed") + c.ctl("group", "show", "g"); strings.Count(out, "\tplanted") != 2 {
+				c.t.Errorf("the failed timer is not shown: %s", out)
+			}
+			if out := c.ctl("timer", "discard", "h", "-y"); !strings.Contains(out, "discarded 1 timer") {
+				c.t.Errorf("discard: %s", out)
+			}
+			c.faults.Store(0)
+			c.follow("timer_failed g", "timer retry")
+		}},
 	"effects keep failing": {[]string{"effectProblems: effect retry", "effectProblems: effect cancel"}, 3, func(c *clinic) {
 		c.faults.Store(1 << 30)
 		for _, name := range []string{"a", "b", "c"} {
@@ -203,7 +223,7 @@ var followedElsewhere = map[string]string{
 
 // onlyShows has the commands that change nothing.
 var onlyShows = []string{"effect ls", "message ls", "group ls", "group show", "group rows", "balance status", "balance moves", "balance limits", "node check", "node show",
-	"index ls", "index duplicates",
+	"index ls", "index duplicates", "timer failures",
 	"history", "rewind", // see TestTheRemediesOfHistoryCanBeFollowed
 }
 
@@ -327,7 +347,8 @@ func newClinic(t *testing.T, nodes int) *clinic {
 	configs := make([]fleet.Config, nodes)
 	for i := range configs {
 		configs[i] = fleet.Config{
-			Types: []group.Type{kv.Type, typ, forgetful()}, Admin: "127.0.0.1:0", StabilizationWindow: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
+			Types: []group.Type{kv.Type, typ, forgetful(), c.alarms()},
+			Admin: "127.0.0.1:0", StabilizationWindow: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 			Labels: map[string]string{"name": "n" + strconv.Itoa(i)},
 		}
 		if i < 2 {
@@ -462,6 +483,19 @@ func (c *clinic) follow(prefix, text string) {
 	c.t.Helper()
 	c.runAll(c.await(prefix, text))
 	c.awaitGone(prefix, text)
+}
+
+// alarms returns a type whose timer fails while there are faults.
+func (c *clinic) alarms() group.Type {
+	d := group.DefineObject("alarm", func() *int { return new(int) })
+	ring := group.Command0(d, "ring", func(*int) (int, error) {
+		if c.faults.Add(-1) >= 0 {
+			return 0, errors.New("planted")
+		}
+		return 0, nil
+	})
+	group.Command0WithMeta(d, "wind", func(m group.Meta, _ *int) (int, error) { return 0, ring.Schedule(m, "k", m.Time) })
+	return d
 }
 
 // forgetful returns a type that sets a timer for a command which only another build has.

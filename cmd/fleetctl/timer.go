@@ -36,21 +36,25 @@ func newTimerList(a *app) *cobra.Command {
 			if a.json() {
 				return a.printJSON(v)
 			}
+			if v.Next != "" {
+				fmt.Fprintln(a.errs, quote.Line("there are more: go on with --after "+v.Next))
+			}
+			if q.Failed {
+				return a.printGrid(failedTimersGrid(v.Timers))
+			}
 			g := &grid{header: []string{"OPERATION", "KEY", "DUE", "EVERY"}}
 			for _, t := range v.Timers {
 				due := t.At.Format(time.RFC3339)
 				if t.Waits {
 					due += ", waits for a build"
 				}
-				g.add(t.Operation, t.Key, due, t.Every)
-			}
-			if v.Next != "" {
-				fmt.Fprintln(a.errs, quote.Line("there are more: go on with --after "+v.Next))
+				g.add(t.Operation, t.Key, due+failureNote(t.Failure), t.Every)
 			}
 			return a.printGrid(g)
 		},
 	}
 	cmd.Flags().IntVar(&q.Limit, "limit", q.Limit, "maximum number of rows")
+	cmd.Flags().BoolVar(&q.Failed, "failed", false, "list the timers that have used up their retries instead")
 	cmd.Flags().StringVar(&q.After, "after", "", "continue after this cursor, which the previous page prints")
 	return cmd
 }

@@ -64,6 +64,21 @@ groups:
           summary: "Groups of {{ $labels.job }} cannot finish their work: {{ $labels.kind }}."
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetworkstuck
 
+      - alert: RaftfleetTimersFail
+        expr: sum by (job, type) (raftfleet_timers_failing + raftfleet_timers_failed) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} timers of type {{ $labels.type }} in {{ $labels.job }} are failing or have failed."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleettimersfail
+
+      - alert: RaftfleetTimersLost
+        expr: sum by (job, cause) (increase(raftfleet_timers_lost_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Objects of {{ $labels.job }} have lost failed timers: {{ $labels.cause }}."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleettimerslost
+
       - alert: RaftfleetLockHeld
         expr: max by (job) (raftfleet_transaction_locks_oldest_age_seconds) > 60
         for: 1m
@@ -157,7 +172,7 @@ groups:
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetbackup
 
       - alert: RaftfleetProblem
-        expr: max by (job, kind) (raftfleet_problems{kind!~"starting|calls_failing|effect_stuck|timers_late|message_waiting|transaction_waiting|memory_short|disk_full|node_slow|certificate|releases_differ|backup_.+"}) > 0
+        expr: max by (job, kind) (raftfleet_problems{kind!~"starting|calls_failing|timer_fail.+|effect_stuck|timers_late|message_waiting|transaction_waiting|memory_short|disk_full|node_slow|certificate|releases_differ|backup_.+"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

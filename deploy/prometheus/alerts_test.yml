@@ -60,6 +60,11 @@ tests:
       - {series: 'raftfleet_problems{job="shop",instance="a",kind="memory_short"}', values: "1x60"}
       - {series: 'raftfleet_transaction_locks_oldest_age_seconds{job="shop",instance="a"}', values: "0+60x60"}
       - {series: 'raftfleet_keys_fullest_ratio{job="shop",instance="a"}', values: "0.95x60"}
+      - {series: 'raftfleet_problems{job="shop",instance="a",kind="timer_failed"}', values: "1x60"}
+      - {series: 'raftfleet_timers_failing{job="shop",instance="a",type="order"}', values: "3x16 0x43"}
+      - {series: 'raftfleet_timers_failed{job="shop",instance="a",type="order"}', values: "0x16 3x43"}
+      - {series: 'raftfleet_timers_lost_total{job="shop",instance="a",cause="limit"}', values: "0x16 1x43"}
+      - {series: 'raftfleet_timers_lost_total{job="shop",instance="a",cause="remove_after"}', values: "0x60"}
       - {series: 'raftfleet_calls_not_served_total{job="shop",instance="a",cause="rate"}', values: "0+600x60"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m, exp_samples: []}
@@ -70,6 +75,8 @@ tests:
           - {labels: '{alertname="RaftfleetKeysFillUp"}', value: 1}
           - {labels: '{alertname="RaftfleetLockHeld"}', value: 1}
           - {labels: '{alertname="RaftfleetMemoryShort"}', value: 1}
+          - {labels: '{alertname="RaftfleetTimersFail"}', value: 1}
+          - {labels: '{alertname="RaftfleetTimersLost"}', value: 1}
           - {labels: '{alertname="RaftfleetTokenOverRate"}', value: 1}
           - {labels: '{alertname="RaftfleetWorkStuck"}', value: 4}
 

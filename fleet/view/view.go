@@ -292,6 +292,9 @@ type Pending struct {
 	FirstTimers   []Timer  `json:"first_timers"`   // the first 10 to fire
 	Effects       int      `json:"effects"`        // how many there are
 	OldestEffects []Effect `json:"oldest_effects"` // the oldest 10
+	// FailedTimers counts the timers that have used up their retries. They are not among Timers.
+	FailedTimers int     `json:"failed_timers,omitempty"`
+	FirstFailed  []Timer `json:"first_failed,omitempty"` // the first 10 that have failed
 	// Ledger is missing while the group is on disk only, or its leader runs an older release.
 	Ledger *Ledger `json:"ledger,omitempty"`
 	// Tables are the tables and streams that it has written. They are missing like Ledger.
@@ -305,6 +308,8 @@ type Timer struct {
 	Key       string    `json:"key"`
 	Waits     bool      `json:"waits,omitempty"` // it does not fire until a build can run it
 	Every     string    `json:"every,omitempty"` // the period of a recurring timer, such as "1m30s"
+	// Failure is nil unless the last run of an object's timer has returned an error.
+	Failure *TimerFailure `json:"failure,omitempty"`
 }
 
 // TimerFilter selects timers to cancel.
@@ -356,6 +361,7 @@ type Problem struct {
 	// node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice,
 	// groups_limit, lingering_limit,
 	// groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ,
+	// timer_failing, timer_failed,
 	// effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed,
 	// removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, fleet_name_differs, join_list_outdated,
 	// starting, certificate, address_unresolved, udp_blocked, gossip_blocked, releases_differ, tokens_differ,

@@ -12,6 +12,7 @@
 //   - To test one group, use [New], and pass the [Group] to your operations in place of a node.
 //   - To test messages and transactions between groups, use [NewFleet] and [Fleet.Deliver].
 //   - To fire timers, use [Group.Advance]. To run effects, use [Group.Effects] and [Group.RunEffects].
+//   - To see and retry timers that keep failing, use [Group.FailedTimers] and [Group.RetryTimers].
 //   - To test a deploy, use [Group.Deploy], [NewWithState] or [Group.SetBehavior].
 //   - To read the past, note [Group.Now], call [Group.Advance], and pass [group.AsOf] to a query.
 //   - To catch a change of a type that would lose stored data, use [Pin].

@@ -40,6 +40,7 @@ const (
 	Top           Of[view.Top]            = "GET /v1/top?by&limit&no_shards"
 	Effects       Of[view.Effects]        = "GET /v1/effects?group&type&action&id&limit"
 	Messages      Of[view.Messages]       = "GET /v1/messages?group&limit"
+	FailingTimers Of[view.FailingTimers]  = "GET /v1/timers/failing?group&type&after&limit"
 	History       Of[[]view.Event]        = "GET /v1/history?group&limit"
 	Archives      Of[[]view.Archive]      = "GET /v1/archives"
 	Indexes       Of[[]view.GlobalIndex]  = "GET /v1/indexes"

@@ -19,13 +19,16 @@ import (
 
 const maxTimersListed = 1000
 
-// Timers returns a page of the pending timers of a group.
+// Timers returns a page of the pending or the failed timers of a group.
 func (rd *Reader) Timers(ctx context.Context, q view.TimerQuery) (view.Timers, error) {
 	ctx, cancel := rd.Router.WithTimeout(ctx)
 	defer cancel()
 	page, err := rd.timerPage(ctx, q)
 	if err != nil {
 		return view.Timers{}, fmt.Errorf("fleet: timers of group %q: %w", q.Group, err)
+	}
+	if q.Failed && len(page.Page) > 0 && page.Page[0].Failure == nil {
+		page = applier.TimerPage{} // a leader of release 7 has no failed timers, and lists the pending ones
 	}
 	v := view.Timers{Timers: make([]view.Timer, len(page.Page))}
 	for i, t := range page.Page {
@@ -50,7 +53,9 @@ func timerQuery(q view.TimerQuery) ([]byte, error) {
 	case q.Limit == 0 || q.Limit > maxTimersListed:
 		q.Limit = maxTimersListed
 	}
-	return msgpack.Marshal(applier.TimerQuery{Operation: q.Operation, AfterOperation: operation, AfterKey: key, Limit: q.Limit})
+	return msgpack.Marshal(applier.TimerQuery{
+		Operation: q.Operation, AfterOperation: operation, AfterKey: key, Limit: q.Limit, Failed: q.Failed,
+	})
 }
 
 func (rd *Reader) timerPage(ctx context.Context, q view.TimerQuery) (page applier.TimerPage, err error) {

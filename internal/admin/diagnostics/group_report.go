@@ -57,6 +57,7 @@ func (in *Inspector) groupProblems(only string) []view.Problem {
 	return slices.Concat(
 		in.memberStateProblems(only), effectProblems(in.EffectRunner.FailingIn(effects.Filter{Group: only})), in.stuckEffectProblems(only),
 		in.errandProblems(only), in.timerProblems(only), in.troubleProblems(only), in.bugProblems(only), in.tableProblems(only),
+		in.failingTimerProblems(only),
 	)
 }
 

@@ -101,6 +101,10 @@ func (in *Inspector) pending(ctx context.Context, g *catalog.Group, leader ident
 	for _, t := range p.FirstTimers {
 		v.FirstTimers = append(v.FirstTimers, ViewTimer(t))
 	}
+	v.FailedTimers = p.FailedTimers
+	for _, t := range p.FirstFailed {
+		v.FirstFailed = append(v.FirstFailed, ViewTimer(t))
+	}
 	for _, e := range p.OldestEffects {
 		v.OldestEffects = append(v.OldestEffects, view.Effect(e))
 	}

@@ -136,6 +136,7 @@ func (in *Inspector) Questions() api.Answers {
 	fromCatalog(in, a, api.Top, in.top)
 	fromCatalog(in, a, api.Effects, in.effects)
 	fromCatalog(in, a, api.Messages, in.messages)
+	fromCatalog(in, a, api.FailingTimers, in.failingTimers)
 	fromCatalog(in, a, api.History, in.history)
 	fromCatalog(in, a, api.Archives, in.archives)
 	fromCatalog(in, a, api.Indexes, in.indexes)

@@ -36,7 +36,7 @@ func beyondLimitProblem(b trouble.BeyondLimit) view.Problem {
 	p := view.Problem{Kind: "table_limit", Thing: b.Group}
 	what, remedy := "a message to it was not applied", "The message is not sent again; use group.Ask if the sender should receive such errors"
 	if b.Timer {
-		what, remedy = "its timer has failed", fmt.Sprintf("A timer is discarded after %d retries", schedule.TimerRetries)
+		what, remedy = "its timer has failed", fmt.Sprintf("A timer stops after %d retries", schedule.TimerRetries)
 	}
 	p.Reason = fmt.Sprintf("%s, because command %q has exceeded a fixed limit of tables: %s", what, b.Operation, quote.Shorten(firstLine(b.Err.Error()), 500))
 	if b.Count > 1 {

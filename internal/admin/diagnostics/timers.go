@@ -11,5 +11,8 @@ func ViewTimer(t applier.PendingTimer) view.Timer {
 	if t.Every != 0 {
 		v.Every = t.Every.String()
 	}
+	if t.Failure != nil {
+		v.Failure = new(viewFailure(*t.Failure))
+	}
 	return v
 }

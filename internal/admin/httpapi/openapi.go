@@ -77,7 +77,12 @@ var descriptions = []description{
 	{route: routeTypes, summary: "the types that this node knows, with their operations", answer: reflect.TypeFor[[]view.GroupType]()},
 	{routeEdit, nil, "change rows or states of objects without the checks of their commands; needs the role edit or all", reflect.TypeFor[relation.Edit](), reflect.TypeFor[[]relation.Outcome]()},
 	asks(api.Messages, "the messages between groups that cannot be delivered"),
-	{routeTimers, []string{"operation", "after", "limit"}, "up to 1000 timers of a group, by operation and key; after is next of the previous answer", nil, reflect.TypeFor[view.Timers]()},
+	{
+		routeTimers, []string{"operation", "after", "limit", "failed"},
+		"up to 1000 pending or failed timers of a group, by operation and key; after is next of the previous answer",
+		nil, reflect.TypeFor[view.Timers](),
+	},
+	asks(api.FailingTimers, "the objects whose timers are failing or have failed, by name"),
 
 	{routeChanges, []string{"table", "key", "operation", "since", "until", "before", "limit", "key_prefix", "json_names"}, "a page of the changes of an object, the newest first; needs the role state or all", nil, reflect.TypeFor[view.History]()},
 	{routePolicies, nil, "how much history the objects of each type keep", nil, reflect.TypeFor[[]view.HistoryPolicy]()},
@@ -138,6 +143,7 @@ var parameters = map[string]string{
 	"used":  "true leaves out groups that nobody has used yet",
 	"group": "name of a group; repeat it for more", "as": "new name of the only group",
 	"no_shards":     "true leaves the shards of global indexes out of the list of groups",
+	"failed":        "true lists the failed timers instead of the pending ones",
 	"pause_effects": "true keeps the effects of the restored groups from running until they are resumed",
 	"keep_existing": "true leaves a group out if the fleet has one of its name",
 

@@ -12,9 +12,10 @@ import (
 const routeTimers = "GET /v1/groups/{name}/timers"
 
 func (s *Server) timers(w http.ResponseWriter, r *http.Request) error {
-	q := readQuery(r, "operation", "after", "limit")
+	q := readQuery(r, "operation", "after", "limit", "failed")
 	name, err := thingOf(r)
 	which := view.TimerQuery{Group: name, Operation: q.text("operation"), After: q.text("after"), Limit: int(min(q.number("limit"), 1<<30))}
+	which.Failed = q.flag("failed")
 	if err == nil && which.Operation != "" {
 		err = checkName("operation", which.Operation)
 	}
@@ -31,5 +32,8 @@ func (s *Server) timers(w http.ResponseWriter, r *http.Request) error {
 // Timers returns a page of the timers of a group.
 func (c *Client) Timers(ctx context.Context, which view.TimerQuery) (view.Timers, error) {
 	q := queryOf("limit", strconv.Itoa(which.Limit), "operation", which.Operation, "after", which.After)
+	if which.Failed {
+		q.Set("failed", "true")
+	}
 	return fetch[view.Timers](ctx, c, request{route: routeTimers, thing: which.Group, query: q})
 }

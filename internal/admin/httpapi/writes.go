@@ -141,7 +141,24 @@ var (
 			return audit{group: f.Group, detail: fmt.Sprintf("%d timers of %q", a.Timers, f.Operation), attrs: withBody(f, "timers", a.Timers)}
 		},
 	})
+	RetryTimers = declare(Write[view.FailingTimerFilter, TimersAnswer]{
+		route: "POST /v1/timers/retry", event: "retry_timers", untimed: true,
+		summary: "run failed and failing timers now, with all their retries",
+		audit:   auditTimers,
+	})
+	DiscardTimers = declare(Write[view.FailingTimerFilter, TimersAnswer]{
+		route: "POST /v1/timers/discard", event: "discard_timers", untimed: true,
+		summary: "give up failed timers; needs a group or a type",
+		check: func(_ string, f view.FailingTimerFilter) error {
+			return checkName("group or type", cmp.Or(f.Group, f.Type))
+		},
+		audit: auditTimers,
+	})
 )
+
+func auditTimers(f view.FailingTimerFilter, a TimersAnswer) audit {
+	return audit{group: f.Group, detail: fmt.Sprintf("%d timers", a.Timers), attrs: withBody(f, "timers", a.Timers)}
+}
 
 func auditEffects(f view.EffectFilter, a EffectsAnswer) audit {
 	return audit{group: f.Group, detail: fmt.Sprintf("%d effects", a.Effects), attrs: withBody(f, "effects", a.Effects)}

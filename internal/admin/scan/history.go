@@ -303,6 +303,8 @@ func (a *answering) show(d *timeline.Difference) view.Change {
 
 func (a *answering) value(space string, stored []byte, t *timers.Timer) (text json.RawMessage) {
 	switch {
+	case t != nil && t.Failed():
+		text = fmt.Appendf(nil, `{"at":%q,"failed":true}`, history.Format(t.At))
 	case t != nil && t.Every != 0:
 		text = fmt.Appendf(nil, `{"at":%q,"every":%q}`, history.Format(t.At), time.Duration(t.Every))
 	case t != nil:

@@ -160,4 +160,6 @@ const (
 	NewestLives Feature = Release8
 	// The entry that adopts or renames a group retires the layouts of its type's global indexes.
 	AdoptedRows Feature = Release8
+	// A timer of an object records its failures, and is kept after its last retry.
+	FailedTimers Feature = Release8
 )

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 )
 
 var (
@@ -17,11 +18,39 @@ var (
 	effectsAge     = describe("raftfleet_effects_oldest_age_seconds", "Age of the oldest pending effect, counting only the time for which this node has led its group.", actionLabels...)
 	effectFailures = describe("raftfleet_effect_failures_total", "Failed attempts to run effects on this node.", actionLabels...)
 	timerFailures  = describe("raftfleet_timer_failures_total", "Timer commands that failed in groups led by this node.")
+	timersFailing  = describe("raftfleet_timers_failing",
+		"Pending timers that have failed at least six times in a row, in the objects that this node leads.", "type")
+	timersFailed = describe("raftfleet_timers_failed",
+		"Timers that have used up their retries and wait for an operator, in the objects that this node leads.", "type")
+	timersLost = describe("raftfleet_timers_lost_total",
+		"Failed timers that objects led by this node have lost. The cause is limit, remove_after or upgrade.", "cause")
 )
+
+// collectFailedTimers collects the metrics of timers that keep failing. They include unloaded objects.
+func collectFailedTimers(reports *engine.Reports, to chan<- prometheus.Metric) {
+	for cause := range trouble.LossCauses {
+		lost := float64(reports.LostTimers(cause))
+		to <- prometheus.MustNewConstMetric(timersLost, prometheus.CounterValue, lost, cause.String())
+	}
+	failing, failed := make(map[string]int), make(map[string]int)
+	for _, t := range reports.TimerTroubles() {
+		failing[t.Type] += t.Failing.Timers
+		failed[t.Type] += t.Failed.Timers
+	}
+	for desc, byType := range map[*prometheus.Desc]map[string]int{timersFailing: failing, timersFailed: failed} {
+		for name, timers := range byType {
+			m, err := prometheus.NewConstMetric(desc, prometheus.GaugeValue, float64(timers), name)
+			if err == nil { // a name may not be UTF-8
+				to <- m
+			}
+		}
+	}
+}
 
 // collectPending collects the metrics of effects and timers.
 func collectPending(reports *engine.Reports, runner *effects.Runner, to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(timerFailures, prometheus.CounterValue, float64(reports.FailedTimers()))
+	collectFailedTimers(reports, to)
 	for _, b := range runner.Backlogs() {
 		add := func(d *prometheus.Desc, kind prometheus.ValueType, v float64) {
 			if m, err := prometheus.NewConstMetric(d, kind, v, b.Action.Type, b.Action.Name); err == nil { // a name may not be UTF-8

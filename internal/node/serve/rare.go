@@ -108,6 +108,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return rpc.Encoded(s.Eraser.Serve(ctx, body))
 	case rpc.OpEffects:
 		return rpc.Handle(body, rpc.Infallible(s.Inspector.EffectsHere))
+	case rpc.OpFailingTimers:
+		return rpc.Handle(body, rpc.Infallible(s.Inspector.FailingTimersHere))
 	case rpc.OpMessages:
 		return rpc.Handle(body, rpc.Infallible(s.Inspector.MessagesHere))
 	case rpc.OpReport:

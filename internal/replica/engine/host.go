@@ -38,6 +38,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
 	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -68,6 +69,8 @@ type HostConfig struct {
 	// OnElected is called when a member has become the leader of its group, before OnChange and like it. A held member is reported
 	// in held.Batch.Flush, and Directory.Info may never show that it leads.
 	OnElected func(Info)
+	// OnTimersLost is called when an object that is led here loses failed timers. It must not wait.
+	OnTimersLost func(name string, cause trouble.LossCause, lost timers.Sample)
 	// OnErrands is called when a group that is led here may have something new to send, see ReadLedger. It must not block.
 	OnErrands func(g ident.GroupID, name, typeName string, urgent bool)
 	// OnDirect gets the direct transactions that groups led here coordinate, and reports whether it takes them. It must not block.
@@ -241,7 +244,7 @@ func NewHost(c HostConfig) (*Host, error) {
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.Effects, Caller: c.Caller, Watched: quota.New(watch.MaxBytes),
 		IndexLimits: c.IndexLimits, Rules: c.Rules, FleetRules: h.Versions.fleetRules, SavesAtClose: h.loader.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor, Propose: h.Calls.proposeItem,
 	}
-	h.appliers.NameOf = c.NameOf
+	h.appliers.NameOf, h.appliers.OnTimersLost = c.NameOf, c.OnTimersLost
 	if c.Indexes != nil {
 		h.appliers.SendEntries = c.Indexes.SendEntries
 	}

@@ -22,6 +22,9 @@ func (l *eventLoop) weigh(m *member) {
 			log = int64(m.core.LogBytes())
 		}
 		bytes = residency.MemberOverhead + state + log + residency.TimerOverhead*a.TimerCount() + a.Ledger().Bytes
+		if t := a.TimerTrouble(); t != nil {
+			bytes += residency.TimerOverhead * int64(t.Failed.Timers)
+		}
 	}
 	if bytes != m.stay.bytes {
 		l.bytes.Add(bytes - m.stay.bytes)

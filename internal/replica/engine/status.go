@@ -271,7 +271,7 @@ func (h *Reports) Pending(g ident.GroupID, limit int) (applier.Pending, error) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return applier.Pending{Timers: int(u.Timers)}, nil
+		return applier.PendingOnDisk(int(u.Timers), u.Common.TimerTrouble), nil
 	case m == nil:
 		return applier.Pending{}, h.directory.absence(g)
 	}
@@ -282,7 +282,7 @@ func (h *Reports) Pending(g ident.GroupID, limit int) (applier.Pending, error) {
 func (h *Reports) LoadPending(ctx context.Context, g ident.GroupID, limit int) (applier.Pending, error) {
 	for { // the member may be unloaded again before it is asked
 		p, err := h.Pending(g, limit)
-		if err != nil || p.Timers == 0 || limit == 0 || len(p.FirstTimers) > 0 {
+		if err != nil || p.Timers+p.FailedTimers == 0 || limit == 0 || len(p.FirstTimers)+len(p.FirstFailed) > 0 {
 			return p, err
 		}
 		m, err := h.loader.loaded(ctx, g)

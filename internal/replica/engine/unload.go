@@ -162,6 +162,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 		Common: &residency.Common{
 			Type: m.spec.Type, Member: m.spec.Member, Term: rested.Term, Leader: rested.Leader, LeaderNode: info.Leader, LeaderBoot: h.Health.peers.Of(info.Leader).Boot,
 			Sealed: info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.log.unlogged, Leases: m.core.UsesLeases(),
+			TimerTrouble: a.TimerTrouble(),
 		},
 	}
 	marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle

@@ -107,6 +107,7 @@ const (
 	OpRoutePage                           // router.PageRequest: the routes that a client reads ahead
 	OpRefuseRelease6                      // as OpRefuse, for processes that release 7 still accepts
 	OpRetired                             // control.retiredRequest: groups that must never serve again
+	OpFailingTimers                       // api.About: the objects whose timers keep failing there
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

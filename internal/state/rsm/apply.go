@@ -36,6 +36,7 @@ type Output struct {
 	Started, Stopped []*timers.Effect // the effects that are pending now, and that no longer are
 	Last             *State           // only for queries: the last state of a group that has become dormant
 	Equal            uint64           // the last index at which all checksums were equal
+	Lost             timers.Sample    // the failed timers of an object that has ended for lack of use
 }
 
 // A Consumer gets each Output in the order of the log. It must not keep it. Meanwhile the state can be queried and captured.
@@ -271,6 +272,7 @@ func (c *command) applyControl(it *protocol.Item) ([]byte, error) {
 		c.RemoveEffect(s.Effects.Get(number))
 	case protocol.ItemEndUnused:
 		if c.out.Item == 0 && c.index == number+1 && s.roughPhase().Does(lifecycle.EndUnused) != lifecycle.Skip {
+			c.out.Lost = s.Timers.Trouble().Failed
 			c.End()
 		}
 	}

@@ -123,6 +123,7 @@ func (s *State) newEvaluator(l trial.Leader, now int64, items []protocol.Item, a
 	e.tables = upkeep.Stage{Draft: d, Backup: &e.backups}
 	e.timers = schedule.Stage{Draft: d, Unreadable: &s.unreadable}
 	e.pending = schedule.Server{Timers: &s.Timers, Effects: &s.Effects, Draft: d}
+	e.retrier = schedule.Retrier{Draft: d}
 	e.stages = [...]stage.Stage{&e.transactions, &e.backups, &e.indexes, &e.timeline, &e.tables, &e.timers}
 
 	if slices.ContainsFunc(e.stages[:], func(st stage.Stage) bool { return st.StopsTime(items) }) {

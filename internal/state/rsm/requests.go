@@ -29,6 +29,7 @@ type features struct {
 	tables       upkeep.Stage
 	timers       schedule.Stage
 	pending      schedule.Server
+	retrier      schedule.Retrier
 }
 
 // serverOf returns the feature to which a request belongs, or nil.
@@ -46,6 +47,8 @@ func (f *features) serverOf(r *protocol.Request) stage.Server {
 		return &f.transactions
 	case protocol.RequestCancelTimers:
 		return &f.pending
+	case protocol.RequestRetryTimers:
+		return &f.retrier
 	case protocol.RequestSkipItem:
 		return &f.tables
 	case protocol.RequestIndex:

@@ -24,6 +24,7 @@ type Page struct {
 	Operation                string // empty for all
 	AfterOperation, AfterKey string // of the last timer of the page before
 	Limit                    int
+	Failed                   bool `msgpack:",omitempty"` // the failed timers instead of the pending ones
 }
 
 func compareSlots(a, b *Timer) int {
@@ -38,7 +39,11 @@ func (t *Timers) Page(p Page) (page []*Timer, more bool) {
 			page, more = page[:limit], true
 		}
 	}
-	for timer := range t.All() {
+	all := t.All()
+	if p.Failed {
+		all = t.Failed()
+	}
+	for timer := range all {
 		if p.Operation != "" && p.Operation != timer.Operation || compareSlots(timer, after) <= 0 || more && compareSlots(timer, page[limit-1]) > 0 {
 			continue
 		}

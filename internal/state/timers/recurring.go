@@ -27,5 +27,6 @@ func (t *Timer) Following(now int64) *Timer {
 	}
 	next := *t
 	next.At, next.Failures, next.Refusals = now+min(wait, math.MaxInt64-now), 0, 0
+	next.Failure = nil
 	return &next
 }

@@ -32,6 +32,7 @@ type Timer struct {
 	Held               bool // it does not fire, whether its operation is held or not
 	// A recurring timer has a period, in ns. Its times leave the remainder Phase when they are divided by that. At does not during a retry.
 	Every, Phase int64
+	Failure      *Failure // nil unless its command has failed since the timer was set, succeeded or was retried
 }
 
 // Tries returns Failures and Refusals as they are stored.
@@ -57,7 +58,8 @@ func (t *Timer) size() int { return len(t.Operation) + len(t.Key) + len(t.Comman
 // slot tells pending timers, or effects, apart.
 type slot struct{ name, key string }
 
-// Timers are the timers of a group. The zero value has none.
+// Timers are the timers of a group. The zero value has none. Failed timers share their keys with the pending ones, so
+// Get, Set and Cancel cover both. The other methods cover only pending timers, unless they say otherwise.
 type Timers struct {
 	// only is the timer of a group that has had no second one and holds none, as most. Then there are no map and no trees.
 	only *Timer
@@ -70,6 +72,8 @@ type Timers struct {
 	held       []string
 	operations tally
 	waits      *tally // of the timers in waiting
+
+	troubled *troubled // nil while no timer is failing or has failed
 }
 
 // A tally counts timers by their operations.
@@ -90,7 +94,7 @@ func (t *tally) add(operation string, n int) {
 
 // Hold keeps the timers of the given operations from firing, and lets all others fire.
 func (t *Timers) Hold(operations []string) {
-	all := slices.Collect(t.All())
+	all := slices.Collect(t.Stored())
 	*t = Timers{held: operations}
 	for _, timer := range all {
 		_ = t.Set(timer) // it had room before
@@ -113,7 +117,7 @@ func (t *Timers) SetHeld(timer *Timer, held bool) *Timer {
 
 // Waits reports whether a timer is held, by itself or with its operation.
 func (t *Timers) Waits(timer *Timer) bool {
-	return timer.Held || slices.Contains(t.held, timer.Operation)
+	return !timer.Failed() && (timer.Held || slices.Contains(t.held, timer.Operation))
 }
 
 // Waiting returns the timers that wait, in the order of their times.
@@ -138,7 +142,11 @@ func (t *Timers) Get(operation, key string) *Timer {
 	if only := t.only; only != nil && only.Operation == operation && only.Key == key {
 		return only
 	}
-	return t.bySlot[slot{operation, key}]
+	found := t.bySlot[slot{operation, key}]
+	if found == nil && t.troubled != nil {
+		return t.troubled.failedBySlot[slot{operation, key}]
+	}
+	return found
 }
 
 // noFreeNodes spares each tree a list of free nodes, which is larger than the one timer that most groups have.
@@ -159,11 +167,16 @@ func timerBefore(a, b *Timer) bool {
 	return cmp.Or(cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Key, b.Key)) < 0
 }
 
-// Set adds a timer in place of the one with the same operation and key.
+// Set adds a timer in place of the one with the same operation and key. It accepts any failed timer, see CanKeep.
 func (t *Timers) Set(added *Timer) error {
+	if added.Failed() {
+		t.Cancel(added.Operation, added.Key)
+		t.addTroubled(added)
+		return nil
+	}
 	old := t.Get(added.Operation, added.Key)
 	count, size := t.Len()+1, t.bytes+added.size()
-	if old != nil {
+	if old != nil && !old.Failed() {
 		count, size = count-1, size-old.size()
 	}
 	if count > maxTimers || size > maxTimerBytes {
@@ -173,6 +186,7 @@ func (t *Timers) Set(added *Timer) error {
 	if old != nil {
 		t.remove(old)
 	}
+	t.addTroubled(added)
 	t.bytes += added.size()
 	if t.bySlot == nil && t.only == nil && len(t.held) == 0 && !added.Held {
 		t.only = added
@@ -211,6 +225,10 @@ func (t *Timers) Cancel(operation, key string) {
 }
 
 func (t *Timers) remove(old *Timer) {
+	t.removeTroubled(old)
+	if old.Failed() {
+		return
+	}
 	switch delete(t.bySlot, slot{old.Operation, old.Key}); {
 	case old == t.only:
 		t.only = nil
@@ -227,7 +245,7 @@ func (t *Timers) remove(old *Timer) {
 // release frees the memory if there are no timers, as in most groups most of the time.
 func (t *Timers) release() {
 	if t.Len() == 0 {
-		*t = Timers{held: t.held}
+		*t = Timers{held: t.held, troubled: t.troubled}
 	}
 }
 

@@ -51,6 +51,7 @@ var numbers = []struct{ document, source string }{
 	{"After `max_tries` tries (5)", "DefaultTries = 5"},
 	{"queue holds at most 100,000 messages totaling 64 MiB, and a message can be at most 256 KiB", "MaxMessages = 100_000 // with dead letters MaxBytes = 64 << 20 // of all bodies and IDs MaxBodyBytes = 256 << 10"},
 	{"Timers in a group | 100,000", "maxTimers = 100_000"},
+	{"Failed timers in an object | 10,000 more, with 16 MiB", "maxFailedTimers = 10_000 maxFailedTimerBytes = 16 << 20"},
 	{"at most 10,000 pending effects", "maxEffects = 10_000"},
 	{"runs 256 effects of an action", "sharedAttempts = 256"},
 	{"each object can run 4", "ownAttempts = 4"},

@@ -183,6 +183,7 @@ const (
 	repair  Deed = "effects succeed"
 	deploy  Deed = "deploy"
 	restore Deed = "restore" // a backup that was made during the calls, in a new fleet
+	retry   Deed = "retry timers"
 
 	// Fault and the following are the disturbances of a Target. Only a fault may make calls fail.
 	Fault    Deed = "fault"

@@ -34,7 +34,7 @@ const (
 	Faults
 	Moves     // and unloading, and other leaders
 	Alone     // groups with one member
-	LongWaits // until keys expire, unused groups end, and timers are given up
+	LongWaits // until keys expire, unused groups end, and timers have failed
 
 	// Only a target from WithTables has the following. It always has Tables.
 	Tables

@@ -78,13 +78,18 @@ func generate(seed uint64, allowed, focus Features) *Case {
 }
 
 // unblockAll shows which messages and timers have waited, also for longer than a timer's tries last.
+// Timers that have failed by then are retried.
 func (g *generator) unblockAll() {
-	g.add(&Step{Do: wait, For: g.orLong(6 * time.Second)})
+	waited := g.orLong(6 * time.Second)
+	g.add(&Step{Do: wait, For: waited})
 	for n := range Name(names) {
 		if slices.Contains(g.names, n) {
 			g.scripts++
 			g.add(&Step{Do: call, Calls: []*Call{{Parts: []Part{{Name: n, Script: &Script{ID: g.scripts, Acts: []Act{{Verb: unblock}}}}}}}})
 		}
+	}
+	if waited > allTries {
+		g.Steps = append(g.Steps, &Step{Do: retry})
 	}
 }
 

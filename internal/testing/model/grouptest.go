@@ -58,7 +58,8 @@ func (s *inTest) Now() time.Time {
 }
 
 func (s *inTest) port() Port {
-	return Port{Caller: s.fleet, Add: func(_ context.Context, name string, _ int, t group.Type) (free bool, err error) {
+	p := Port{Caller: s.fleet, RetryTimers: func(context.Context) error { s.fleet.RetryTimers(); return nil }}
+	p.Add = func(_ context.Context, name string, _ int, t group.Type) (free bool, err error) {
 		defer func() {
 			if p := recover(); p != nil && p != any(errFatal) {
 				panic(p)
@@ -66,7 +67,8 @@ func (s *inTest) port() Port {
 		}()
 		s.fleet.Add(name, t)
 		return true, nil
-	}}
+	}
+	return p
 }
 
 // Do runs the jobs in turn: a call of a grouptest.Fleet is one step.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/client"
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -173,13 +174,18 @@ func (s *nodes) port() Port {
 
 // NodePort returns the way through a node.
 func NodePort(n *fleet.Node) Port {
-	return Port{Caller: n, node: n, Add: func(ctx context.Context, name string, replicas int, t group.Type) (bool, error) {
+	p := Port{Caller: n, node: n, Add: func(ctx context.Context, name string, replicas int, t group.Type) (bool, error) {
 		err := n.AddConsensusGroup(ctx, name, replicas, t)
 		if errors.Is(err, fleet.ErrGroupExists) {
 			return false, nil
 		}
 		return true, err
 	}}
+	p.RetryTimers = func(ctx context.Context) error {
+		_, err := n.RetryTimers(ctx, view.FailingTimerFilter{})
+		return err
+	}
+	return p
 }
 
 func (s *nodes) Now() time.Time       { return time.Now() }

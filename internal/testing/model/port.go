@@ -16,6 +16,8 @@ type Port struct {
 	group.Caller // it is a group.Lister too
 	// Add adds a group, and reports whether the name was free.
 	Add func(ctx context.Context, name string, replicas int, t group.Type) (bool, error)
+	// RetryTimers retries the failed and the failing timers of all groups.
+	RetryTimers func(context.Context) error
 	// Scan is that of scan.Scanner. It is nil in a target without nodes.
 	Scan func(ctx context.Context, s relation.Scan, emit func(relation.Batch) error) error
 	// Sleep pauses the caller. It is nil in a target without nodes.

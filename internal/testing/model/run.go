@@ -210,6 +210,8 @@ func (r *runner) Step(s *Step) {
 		r.follow(source{s.Name, s.Stream})
 	case wait:
 		r.wait(s.For)
+	case retry:
+		r.retryTimers()
 	case outage, repair:
 		r.change(func(*model) { r.app.outage.Store(s.Do == outage) })
 	case deploy:
@@ -391,6 +393,32 @@ func (r *runner) wait(d time.Duration) {
 		})
 	})
 	r.inspectAll(trimmingDone)
+}
+
+// retryTimers takes effect while it runs. After a fault it may miss groups, and an old release drops failed timers.
+func (r *runner) retryTimers() {
+	certain := false
+	r.change(func(m *model) {
+		certain = !m.shaken && !r.app.Release5
+		for _, w := range m.worlds {
+			early := w.clone()
+			early.retryTimers()
+			m.worlds = append(m.worlds, early)
+		}
+	})
+	err := errors.New("the caller has died")
+	r.Do(func(ctx context.Context, p Port) { err = p.RetryTimers(ctx) })
+	r.change(func(m *model) {
+		if certain && err != nil {
+			m.violate("timers cannot be retried", "%v", err)
+		}
+		for _, w := range m.worlds {
+			if !certain {
+				m.worlds = append(m.worlds, w.clone())
+			}
+			w.retryTimers()
+		}
+	})
 }
 
 func (r *runner) deploy(nodes *simulated, upgraded int) {

@@ -27,6 +27,7 @@ type object struct {
 	quota   int
 	shape   shape
 	timers  []timer
+	failed  []timer       // they have used up their tries, and do not keep the group alive
 	used    time.Duration // at this time or later
 
 	contents *contents // nil until a command has succeeded
@@ -358,7 +359,7 @@ func (m *model) firings(w *world, n Name) (all []event) {
 	timers := w.groups[n].timers
 	for i, t := range timers {
 		s := m.app.scripts[t.script]
-		if slices.ContainsFunc(timers, func(u timer) bool {
+		if !t.put && slices.ContainsFunc(timers, func(u timer) bool {
 			first := m.app.scripts[u.script]
 			return !u.put && !m.mayWait(w, n, first.Needs) && m.app.timeOf(first) < m.app.timeOf(s)
 		}) {
@@ -388,12 +389,27 @@ func (m *model) firings(w *world, n Name) (all []event) {
 		case !t.failed:
 			e.happen = func(w *world) { w.groups[n].timers[i].put, w.groups[n].timers[i].failed = true, true }
 		default:
-			e.what, e.due, e.delay = "a timer that fails is not given up", t.due+allTries, allTries
-			e.happen = func(w *world) { w.groups[n].cancel(t.key) }
+			e.what, e.due, e.delay = "a timer that fails does not stop", t.due+allTries, allTries
+			e.happen = func(w *world) {
+				o := &w.groups[n]
+				o.cancel(t.key)
+				o.failed = append(o.failed, t)
+			}
 		}
 		all = append(all, e)
 	}
 	return all
+}
+
+// retryTimers is what an operator's retry does: failed timers are pending again, and none waits for a long pause.
+func (w *world) retryTimers() {
+	for n := range w.groups {
+		o := &w.groups[n]
+		o.timers, o.failed = append(o.timers, o.failed...), nil
+		for i := range o.timers {
+			o.timers[i].failed = false
+		}
+	}
 }
 
 // expiries are the events of time alone: a key is forgotten, and a group ends that has no use, timer, effect or watcher.

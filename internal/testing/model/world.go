@@ -21,6 +21,7 @@ func (w *world) clone() *world {
 	for n := range c.groups {
 		o := &c.groups[n]
 		o.timers, o.keys, o.watcher.unseen = slices.Clone(o.timers), slices.Clone(o.keys), slices.Clone(o.watcher.unseen)
+		o.failed = slices.Clone(o.failed)
 	}
 	c.messages, c.effects, c.calls = slices.Clone(c.messages), slices.Clone(c.effects), slices.Clone(c.calls)
 	return &c
@@ -41,6 +42,11 @@ func (w *world) identity() string {
 		}
 		for _, t := range o.timers {
 			b = b.add(int64(t.key), int64(t.script), int64(t.due)).text("", t.put, t.failed)
+		}
+		slices.SortFunc(o.failed, func(a, b timer) int { return cmp.Compare(a.key, b.key) })
+		b = b.add(int64(len(o.failed)))
+		for _, t := range o.failed {
+			b = b.add(int64(t.key), int64(t.script), int64(t.due))
 		}
 		for _, k := range o.keys {
 			b = b.add(int64(k.until)).text(k.call).text(string(k.answer))
@@ -99,9 +105,10 @@ func (w *world) cancel(n Name, key int) {
 	}
 }
 
-// cancel cancels a timer.
+// cancel cancels a timer, also a failed one.
 func (o *object) cancel(key int) {
 	o.timers = slices.DeleteFunc(o.timers, func(t timer) bool { return t.key == key })
+	o.failed = slices.DeleteFunc(o.failed, func(t timer) bool { return t.key == key })
 }
 
 // timerKey tells timers apart. Each operation has its own keys.

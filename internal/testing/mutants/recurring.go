@@ -2,12 +2,26 @@ package mutants
 
 const notSimulated = "the simulated applications have no tokens, list no timers, let none recur, and never give up"
 
-// recurringMutants are bugs of recurring and listed timers, of effects that give up, and of the names of tokens.
+const failingTimers = "timers,errors,longwaits"
+
+// recurringMutants are bugs of recurring, failed and listed timers, of effects that give up, and of the names of
+// tokens.
 var recurringMutants = []Mutant{
 	{
 		Name: "timers-of-other-commands-are-listed", Hazard: 58, File: "internal/state/timers/list.go", Level: ByTest,
 		Old: "if timer.Operation == operation {", New: "if timer.Operation <= operation {",
 		Why: notSimulated, CaughtBy: "./group/grouptest -run ^TestCommandsListTheirTimers",
+	},
+	{
+		Name: "failed-timer-is-dropped", Hazard: 481, File: "internal/state/rsm/schedule/stage.go", Level: ByModel,
+		Old: "case keeps && d.State.Timers.CanKeep(t):", New: "case keeps && !d.State.Timers.CanKeep(t):",
+		Scope: inModel("Grouptest", failingTimers), CaughtBy: inModel("Grouptest", failingTimers),
+	},
+	{
+		Name: "start-forgets-failed-timers", Hazard: 481, File: "internal/replica/engine/applier/due.go", Level: ByTest,
+		Old: "case a.TimerTrouble() != nil:", New: "case false:",
+		Why:      "the model does not read reports",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestHazard481_AFailedTimerIsKeptAndReported",
 	},
 	{
 		Name: "timer-is-on-two-pages", Hazard: 58, File: "internal/state/timers/list.go", Level: ByTest,

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
@@ -70,6 +71,11 @@ func (n *Node) Questions() api.Answers {
 	})
 	answer(n, a, "Messages", api.Messages, func(api.About) (view.Messages, error) {
 		return view.Messages{Total: 3, Oldest: []view.WaitingMessage{{From: "orders", To: "stock", Operation: "take", ID: "17", Waiting: 2, Error: "no such group"}}}, nil
+	})
+	answer(n, a, "FailingTimers", api.FailingTimers, func(api.About) (view.FailingTimers, error) {
+		o := view.FailingObject{Group: "orders", Type: "kv", Failing: 1, Failed: 2, Operation: "renew", Key: "next"}
+		o.Failure = view.TimerFailure{Count: 11, Since: time.Unix(1767225600, 0).UTC(), Error: "no such plan", Final: true}
+		return view.FailingTimers{Total: 3, Failing: 1, Failed: 4, Objects: []view.FailingObject{o}}, nil
 	})
 	answer(n, a, "Top", api.Top, func(about api.About) (view.Top, error) {
 		v := view.Top{Refused: n.Refused}

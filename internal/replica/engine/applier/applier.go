@@ -37,6 +37,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
 // Node has what the appliers of a node share. Its exported fields do not change once it is used.
@@ -45,7 +46,9 @@ type Node struct {
 	NameOf func(g ident.GroupID, own string) string
 	// SendEntries runs the effect of global indexes, whatever the build. It may be nil.
 	SendEntries func(ctx context.Context, of effects.Names, arg []byte) error
-	IndexLimits program.IndexLimits
+	// OnTimersLost is HostConfig.OnTimersLost. It may be nil.
+	OnTimersLost func(name string, cause trouble.LossCause, lost timers.Sample)
+	IndexLimits  program.IndexLimits
 
 	Exec    scheduler.Exec
 	Manual  bool                        // no goroutines are started

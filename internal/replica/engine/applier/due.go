@@ -85,6 +85,7 @@ func (a *Applier) UnloadAfter() time.Duration {
 func (a *Applier) MarkAt(index uint64) durable.IdleMark {
 	switch timers := a.TimerCount(); {
 	case a.Sealed() != 0:
+	case a.TimerTrouble() != nil: // a start must load the member to report them
 	case a.Ledger().EndsAt != 0: // to a start, the end of a dormant group is like a timer
 		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: a.Ledger().EndsAt, Timers: 1}}
 	case timers == 0 && a.RemoveAfter() == 0:

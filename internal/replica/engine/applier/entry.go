@@ -92,6 +92,9 @@ func (o *outputs) Release(out *rsm.Output) {
 	if out.Timer != nil && out.Err != nil {
 		a.Leadership.timerFailed(out.Timer.Operation, out.Err)
 	}
+	if out.Lost.Timers > 0 {
+		a.Leadership.timersLost(trouble.LostToRemoveAfter, out.Lost)
+	}
 	if out.Ran {
 		a.commandRan(t, out)
 	}
@@ -126,6 +129,7 @@ func (a *Applier) commandRan(t *task, out *rsm.Output) {
 	if run, ran := t.Runs[out.Item]; ran {
 		if run.Timer != nil && run.Err != nil {
 			a.Leadership.timerFailed(run.Timer.Operation, run.Err)
+			a.Leadership.noteDropped(&run.Run)
 			a.node.Troubles.NoteRefused(a.spec, &run.Run, a.node.Exec.Monotonic())
 		}
 		a.Leadership.noteUnheard(&run.Run)

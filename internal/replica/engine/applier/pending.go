@@ -23,18 +23,33 @@ type Pending struct {
 	OldestEffects   []PendingEffect
 	Ledger          *PendingLedger `msgpack:",omitempty"` // nil if the member is unloaded
 	Tables          []tables.Info  `msgpack:",omitempty"` // likewise
+	FailedTimers    int            `msgpack:",omitempty"`
+	FirstFailed     []PendingTimer `msgpack:",omitempty"`
 }
 
-// PendingTimer is a timer that has not fired yet.
+// PendingOnDisk returns what is known of an unloaded member. trouble may be nil.
+func PendingOnDisk(pendingTimers int, trouble *timers.Trouble) Pending {
+	p := Pending{Timers: pendingTimers}
+	if trouble != nil {
+		p.FailedTimers = trouble.Failed.Timers
+	}
+	return p
+}
+
+// PendingTimer is a timer that has not fired yet, or a failed one.
 type PendingTimer struct {
 	At             time.Time
 	Operation, Key string
-	Waits          bool          // for a build
-	Every          time.Duration `msgpack:",omitempty"`
+	Waits          bool            // for a build
+	Every          time.Duration   `msgpack:",omitempty"`
+	Failure        *timers.Failure `msgpack:",omitempty"`
 }
 
 func describeTimer(t *timers.Timer, waits bool) PendingTimer {
-	return PendingTimer{At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key, Waits: waits, Every: time.Duration(t.Every)}
+	return PendingTimer{
+		At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key,
+		Waits: waits, Every: time.Duration(t.Every), Failure: t.Failure,
+	}
 }
 
 // TimerQuery selects a TimerPage.
@@ -84,7 +99,7 @@ func (qs *Queries) Pending(limit int) (p Pending, err error) {
 
 func (qs *Queries) pending(limit int) (Pending, error) {
 	if qs.a.unloaded.Load() {
-		return Pending{Timers: int(qs.a.timerCount.Load())}, nil
+		return PendingOnDisk(int(qs.a.timerCount.Load()), qs.a.TimerTrouble()), nil
 	}
 	if !qs.a.state.Ready() {
 		return Pending{}, qs.a.Ended()
@@ -98,6 +113,13 @@ func (qs *Queries) pending(limit int) (Pending, error) {
 			}
 			p.FirstTimers = append(p.FirstTimers, describeTimer(t, waits))
 		}
+	}
+	p.FailedTimers = qs.a.state.Timers.NumFailed()
+	for t := range qs.a.state.Timers.Failed() {
+		if len(p.FirstFailed) == limit {
+			break
+		}
+		p.FirstFailed = append(p.FirstFailed, describeTimer(t, false))
 	}
 	p.Effects = qs.a.Leadership.effects.Len()
 	for _, e := range qs.a.Leadership.effects.Oldest((*actor)(&qs.a.Leadership), limit) {

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
 // published is what the event loop and callers need to know of the state. The apply worker writes it, and any goroutine may read it.
@@ -93,10 +94,11 @@ func (k *Kind) IsNew(rules uint8) bool { return k.Pristine && !feature.Behaviors
 type TimerOperations struct {
 	All, Unrunnable, Held []string // see rsm.State.Unrunnable and schedule.HoldItem
 	Waiting               []string // with a timer that is held, also by itself
+	Trouble               timers.Trouble
 }
 
 func (t *TimerOperations) equal(o *TimerOperations) bool {
-	if o == nil {
+	if o == nil || t.Trouble != o.Trouble {
 		return false
 	}
 	return slices.Equal(t.All, o.All) && slices.Equal(t.Unrunnable, o.Unrunnable) && slices.Equal(t.Held, o.Held) && slices.Equal(t.Waiting, o.Waiting)
@@ -107,14 +109,15 @@ var lastTimerOperations atomic.Pointer[TimerOperations]
 
 // publishTimers is the part of publish for the timers.
 func (p *published) publishTimers(s *rsm.State) {
-	timers, was := &s.Timers, atomics.Load(&p.timerOperations)
-	mayHaveDue := timers.Len()+len(timers.Held()) > 0 || s.Build.Schema() != nil || s.Object.KeepsHistory()
+	all, was := &s.Timers, atomics.Load(&p.timerOperations)
+	mayHaveDue := all.Len()+all.NumFailed()+len(all.Held()) > 0 || s.Build.Schema() != nil || s.Object.KeepsHistory()
 	hadDue := was != nil || p.nextTimer.Load()+p.trimDue.Load() != 0
 	if !mayHaveDue && !hadDue {
 		return // nothing to publish, as in most groups
 	}
-	switch now := (TimerOperations{timers.Operations(), s.Unrunnable(), timers.Held(), timers.WaitingOperations()}); {
-	case len(now.All)+len(now.Held) == 0:
+	now := TimerOperations{all.Operations(), s.Unrunnable(), all.Held(), all.WaitingOperations(), all.Trouble()}
+	switch {
+	case len(now.All)+len(now.Held)+all.NumFailed() == 0:
 		atomics.Store(&p.timerOperations, nil)
 	case !now.equal(was):
 		last := lastTimerOperations.Load()
@@ -127,7 +130,7 @@ func (p *published) publishTimers(s *rsm.State) {
 	next := s.NextDue()
 	p.nextTimer.Store(next)
 	p.trimDue.Store(s.Past().TrimDue())
-	p.timerCount.Store(int32(max(int64(timers.Len()), min(next, 1)))) // the upkeep of tables counts as a timer
+	p.timerCount.Store(int32(max(int64(all.Len()), min(next, 1)))) // the upkeep of tables counts as a timer
 }
 
 // TimersWait reports whether some timers are held, or should be.
@@ -210,6 +213,14 @@ func (p *published) TimerCount() int64 { return int64(p.timerCount.Load()) }
 
 // TimerOperations returns nil if there are no timers.
 func (p *published) TimerOperations() *TimerOperations { return atomics.Load(&p.timerOperations) }
+
+// TimerTrouble returns nil unless timers are failing or have failed. The result does not change.
+func (p *published) TimerTrouble() *timers.Trouble {
+	if t := p.TimerOperations(); t != nil && t.Trouble != (timers.Trouble{}) {
+		return &t.Trouble
+	}
+	return nil
+}
 
 // RemoveAfter returns after how many ns without use the group ends, 0 for never.
 func (p *published) RemoveAfter() int64 { return p.removeAfter.Load() }

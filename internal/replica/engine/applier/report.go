@@ -7,11 +7,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
 // LogPanic logs the stack if a command or query of an object has panicked.
@@ -29,6 +31,34 @@ func (ld *Leadership) timerFailed(operation string, err error) {
 	if ld.a.leading {
 		ld.a.node.Troubles.TimerFailed()
 		ld.a.node.Limited.Log(slog.LevelWarn, "timer "+ld.a.spec.Type+" "+operation, "the command of a timer failed", "group", ld.a.spec.Name, "operation", operation, "error", err)
+	}
+}
+
+// noteDropped is called after the result of a timer that has failed in an object.
+func (ld *Leadership) noteDropped(run *protocol.Run) {
+	t := run.Timer
+	if ld.a.state.Timers.Get(t.Operation, t.Key) != nil {
+		return
+	}
+	cause := trouble.LostToLimit
+	if !feature.FailedTimers.In(ld.a.state.Rules) {
+		cause = trouble.LostToUpgrade
+	}
+	last := timers.Failure{Error: quote.Shorten(run.Err.Error(), timers.MaxErrorBytes)}
+	ld.timersLost(cause, timers.Sample{Timers: 1, Operation: t.Operation, Key: t.Key, Failure: last})
+}
+
+// timersLost reports failed timers that are gone although nobody has chosen that. Only the leader does.
+func (ld *Leadership) timersLost(cause trouble.LossCause, lost timers.Sample) {
+	a := ld.a
+	if !a.leading {
+		return
+	}
+	a.node.Troubles.TimersLost(cause, lost.Timers)
+	a.node.Limited.Log(slog.LevelError, "lost timer "+a.spec.Type, "failed timers are lost", "group", a.spec.Name,
+		"timers", lost.Timers, "cause", cause, "operation", lost.Operation, "key", lost.Key, "error", lost.Failure.Error)
+	if a.node.OnTimersLost != nil {
+		a.node.OnTimersLost(a.spec.Name, cause, lost)
 	}
 }
 

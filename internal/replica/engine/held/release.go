@@ -47,6 +47,7 @@ func (b *Batch) Release(moved Moved) {
 func (m *member) withoutLeader() *residency.Unloaded {
 	u, was := *m.was, m.was.Common
 	u.Common = &residency.Common{Type: was.Type, Member: was.Member, Term: was.Term, Unlogged: was.Unlogged && !m.logged, Changing: true}
+	u.Common.TimerTrouble = was.TimerTrouble
 	return &u
 }
 

@@ -6,6 +6,7 @@ package residency
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -40,7 +41,8 @@ type Table struct {
 	left         int // how many have left that map since it was allocated
 	unloaded     unloadedTable
 	stopped      map[ident.GroupID]*Stopped
-	leaders      int // among the unloaded, see Common.Serves
+	troubled     map[ident.GroupID]struct{} // the unloaded members with a Common.TimerTrouble
+	leaders      int                        // among the unloaded, see Common.Serves
 	loading      map[ident.GroupID][]Waiter
 	stuck        map[ident.GroupID]*Load
 	waitingBytes int
@@ -56,7 +58,7 @@ type Table struct {
 func (t *Table) Init(closed func() bool, listed func(m Member, inMemory bool)) {
 	t.closed, t.listed, t.writeBack.waiting = closed, listed, newWriteBackTree()
 	t.appending = make(map[ident.GroupID]*Append)
-	t.members = make(map[ident.GroupID]Member)
+	t.members, t.troubled = make(map[ident.GroupID]Member), make(map[ident.GroupID]struct{})
 	t.loading, t.stuck = make(map[ident.GroupID][]Waiter), make(map[ident.GroupID]*Load)
 }
 
@@ -101,6 +103,9 @@ func (v View) EachUnloaded(f func(ident.GroupID, *Numbers, *Common)) {
 		}
 	}
 }
+
+// Troubled returns the groups of the unloaded members that have a Common.TimerTrouble, in no order.
+func (v View) Troubled() []ident.GroupID { return slices.Collect(maps.Keys(v.t.troubled)) }
 
 // Counts counts members. Unloaded includes the next two, and those that are Stopped.
 type Counts struct{ InMemory, Unloaded, UnloadedLeaders, Loading, WaitingBytes int }
@@ -182,6 +187,7 @@ func (t *Table) setUnloaded(g ident.GroupID, u *Unloaded) {
 			duequeue.Remove(&t.agenda.queue, was.ticket)
 		}
 		t.unloaded.remove(was)
+		delete(t.troubled, g)
 	}
 	if u == nil {
 		return
@@ -194,5 +200,8 @@ func (t *Table) setUnloaded(g ident.GroupID, u *Unloaded) {
 	}
 	if u.Tail > 0 {
 		t.tails.Add(1)
+	}
+	if u.Common.TimerTrouble != nil {
+		t.troubled[g] = struct{}{}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
 // Unloaded is what stays of a member in memory. It is a copy from the Table, with which it shares Common and Origin: they must not be changed.
@@ -53,6 +54,8 @@ type Common struct {
 	LeaseOver  bool // see consensus.Rested
 	Unlogged   bool // the snapshot has everything. The log may still be there, because its deletion is not written yet
 	Follows    bool // it may take messages of its leader without a load, see Table.Follow
+	// TimerTrouble is nil unless timers are failing or have failed. Only such a member has a Common of its own.
+	TimerTrouble *timers.Trouble
 }
 
 // CountTimers returns the number of timers that an Unloaded reports.

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/held"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -20,6 +21,8 @@ type Seed struct {
 	Body     []byte         `msgpack:"b"`
 	Due      int64          `msgpack:"d,omitempty"` // this and Timers are as in residency.Numbers
 	Timers   uint16         `msgpack:"n,omitempty"`
+
+	TimerTrouble *timers.Trouble `msgpack:"f,omitempty"` // as in residency.Common
 }
 
 // ReadSeed returns the seed of an unloaded member, or false if its snapshot cannot serve as one.
@@ -34,6 +37,7 @@ func (n *Node) ReadSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool) {
 		return Seed{}, false
 	}
 	seed := Seed{Group: g, Snapshot: s, Body: make([]byte, s.Size), Due: u.Due, Timers: u.Timers}
+	seed.TimerTrouble = u.Common.TimerTrouble
 	_, err = io.ReadFull(body, seed.Body)
 	return seed, err == nil
 }
@@ -59,7 +63,9 @@ func (n *Node) Plant(spec *durable.Spec, seed *Seed) bool {
 	n.Add(spec.Group, &residency.Unloaded{
 		Numbers: residency.Numbers{Index: s.Index, ConfigIndex: s.ConfigIndex, Size: int64(len(seed.Body)), Due: seed.Due, Timers: seed.Timers, Created: spec.Created},
 		Name:    spec.Name, Nodes: residency.NodesOf(&config), Origin: residency.OriginOf(spec),
-		Common: &residency.Common{Type: spec.Type, Member: spec.Member, Term: s.Term, Unlogged: true},
+		Common: &residency.Common{
+			Type: spec.Type, Member: spec.Member, Term: s.Term, Unlogged: true, TimerTrouble: seed.TimerTrouble,
+		},
 	})
 	return true
 }

@@ -51,6 +51,7 @@ type Table struct {
 
 	refused      map[ident.GroupID]LateTimer // the last timer of each group that was refused often
 	failedTimers atomic.Int64
+	lostTimers   [LossCauses]atomic.Int64
 
 	beyondLimit []BeyondLimit // the newest last
 

@@ -62,3 +62,22 @@ func (t *Table) TimerFailed() { t.failedTimers.Add(1) }
 
 // FailedTimers returns that count.
 func (t *Table) FailedTimers() int64 { return t.failedTimers.Load() }
+
+// A LossCause says why failed timers are gone.
+type LossCause uint8
+
+const (
+	LostToLimit       LossCause = iota // the object had no room for another failed timer
+	LostToRemoveAfter                  // the object has ended for lack of use
+	LostToUpgrade                      // the cluster version does not allow failed timers yet
+	LossCauses                         // how many there are
+)
+
+// String returns the label of the cause in metrics.
+func (c LossCause) String() string { return [...]string{"limit", "remove_after", "upgrade"}[c] }
+
+// TimersLost counts failed timers that are gone.
+func (t *Table) TimersLost(cause LossCause, timers int) { t.lostTimers[cause].Add(int64(timers)) }
+
+// LostTimers returns that count.
+func (t *Table) LostTimers(cause LossCause) int64 { return t.lostTimers[cause].Load() }

@@ -25,6 +25,7 @@ import (
 //	        | requestRows changes, only in a Lock: an entry has them in its header
 //	        | requestRecur operation key time tries command period phase
 //	        | requestReplaceArgument number argument, of a pending effect. An empty one removes it
+//	        | requestFailure operation key time tries command period [phase] count since error final
 const (
 	requestSchedule = iota
 	requestCancelTimer
@@ -38,6 +39,7 @@ const (
 	requestRows
 	requestRecur
 	requestReplaceArgument
+	requestFailure // needs feature.FailedTimers
 )
 
 // Requests are the encoded requests of one result.
@@ -45,9 +47,12 @@ type Requests []byte
 
 // SetTimer adds that request, as the other methods do.
 func (r *Requests) SetTimer(t *timers.Timer) {
-	if t.Every != 0 {
+	switch {
+	case t.Failure != nil:
+		*r = AppendFailure(AppendPeriod(AppendTimer(append(*r, requestFailure), t), t), t)
+	case t.Every != 0:
 		*r = AppendPeriod(AppendTimer(append(*r, requestRecur), t), t)
-	} else {
+	default:
 		*r = AppendTimer(append(*r, requestSchedule), t)
 	}
 }
@@ -102,10 +107,13 @@ func CarryOut(requests []byte, to Target) (err error) {
 	r := binfmt.Reader{Rest: requests}
 	for len(r.Rest) > 0 && !r.Failed && err == nil {
 		switch kind := r.Uvarint(); kind {
-		case requestSchedule, requestRecur:
+		case requestSchedule, requestRecur, requestFailure:
 			t := ReadTimer(&r)
-			if kind == requestRecur {
+			if kind != requestSchedule {
 				ReadPeriod(&r, t)
+			}
+			if kind == requestFailure {
+				ReadFailure(&r, t)
 			}
 			err = to.SetTimer(t)
 		case requestCancelTimer:
@@ -205,5 +213,22 @@ func ReadPeriod(r *binfmt.Reader, t *timers.Timer) {
 	if t.Every = r.Varint(); t.Every != 0 {
 		t.Phase = r.Varint()
 		r.Failed = r.Failed || t.Phase < 0 || t.Phase >= t.Every
+	}
+}
+
+// AppendFailure encodes the failure of a timer. Without one, that is only a count of 0.
+func AppendFailure(dst []byte, t *timers.Timer) []byte {
+	f := t.Failure
+	if f == nil {
+		return append(dst, 0)
+	}
+	dst = binary.AppendVarint(binary.AppendUvarint(dst, f.Count), f.Since)
+	return append(binfmt.AppendStrings(dst, f.Error), binfmt.ByteOf(f.Final))
+}
+
+// ReadFailure reads what AppendFailure wrote.
+func ReadFailure(r *binfmt.Reader, t *timers.Timer) {
+	if count := r.Uvarint(); count != 0 {
+		t.Failure = &timers.Failure{Count: count, Since: r.Varint(), Error: r.Text(), Final: r.Uvarint() != 0}
 	}
 }

@@ -55,6 +55,8 @@ const (
 	RequestDecline // Decline
 	RequestHistory // see HistoryRequest
 	RequestIndex   // AskIndex
+
+	RequestRetryTimers // RetryTimers
 	requestKinds
 )
 

@@ -101,6 +101,8 @@ func samples() []sample {
 			"00000000000000000000000000000000000009000001000000"),
 		typed((*Request).SkipItem, SkipItem{Consumer: "name", Item: group.Position{Incarnation: 5, Number: 3}},
 			"14000000000000000000000000000000000009030005046e616d650000"),
+		typed((*Request).RetryTimers, RetryTimers{Operation: "name", Discard: true},
+			"1a010000000000000000000000000000000009000000046e616d650000"),
 		typed((*Request).DirectBegin, DirectBegin{
 			Key: key, Token: "token", First: "a", Alone: true, Patience: 300, Expires: 500, Steps: body,
 		}, "15010100000000000000000000000000000209ac0207f40305746f6b656e0600616c6f6e650161626f6479"),

@@ -49,6 +49,22 @@ func (r *Request) CancelTimers() CancelTimers {
 	return CancelTimers{Operation: r.name, Key: r.Body, Waiting: r.brief}
 }
 
+// RetryTimers makes the failed and the failing timers of an object due, with all their retries. The Number of the
+// answer counts them. Its Status is StatusPending if more are left for another request, and StatusBusy if the pending
+// timers have no room for more. It needs feature.FailedTimers, so it is sent only to objects that report such timers.
+type RetryTimers struct {
+	Operation string // empty for all
+	Discard   bool   // remove the failed timers instead, and leave the failing ones alone
+}
+
+// Request packs t for sending.
+func (t RetryTimers) Request() Request {
+	return Request{Kind: RequestRetryTimers, name: t.Operation, brief: t.Discard}
+}
+
+// RetryTimers unpacks a RequestRetryTimers.
+func (r *Request) RetryTimers() RetryTimers { return RetryTimers{Operation: r.name, Discard: r.brief} }
+
 // AskIndex asks an object about its part of a global index. It needs feature.GlobalIndexes.
 type AskIndex struct {
 	Inquiry []byte // in globalindex.InquiryFormat

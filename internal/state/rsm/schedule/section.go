@@ -14,30 +14,40 @@ import (
 // A group's pending timers and effects in a snapshot. All numbers are varints, and each string has its length before it. The parts in
 // brackets are in version 2, which comes with feature.TaggedSnapshots. Version 3 comes with feature.HeldTimers: it has held and detached, and counts refusals in tries.
 // Version 4 replaces it under the same rules, and adds period, phase and since. Only a timer with a period has a phase.
+// Version 5 adds failed timers and failure. Only a group with a failure writes it, which needs feature.FailedTimers.
 //
-//	version   1 to 4
+//	version   1 to 5
 //	[count    operations whose timers are held]
-//	count     timers: time, operation, key, command, [tries], held, period, phase
+//	count     timers: time, operation, key, command, [tries], held, period, phase, failure
 //	last      position of the newest effect
 //	detached  see timers.Effects
 //	count     pending effects, the oldest first: group, number, action, key, argument, [position, index], since
-const pendingVersion = 4
+const pendingVersion = 5
 
 // AppendPending appends the pending timers and effects to dst.
 func AppendPending(dst []byte, all *timers.Timers, effects *timers.Effects, rules uint8) []byte {
 	long := feature.TaggedSnapshots.In(rules)
 	version := 1 + binfmt.ByteOf(long) + 2*binfmt.ByteOf(feature.HeldTimers.In(rules))
+	for t := range all.Stored() {
+		if t.Failure != nil {
+			version = 5
+			break
+		}
+	}
 	if dst = append(dst, version); long {
 		dst = binfmt.AppendStrings(binary.AppendUvarint(dst, uint64(len(all.Held()))), all.Held()...)
 	}
-	dst = binary.AppendUvarint(dst, uint64(all.Len()))
-	for t := range all.All() {
+	dst = binary.AppendUvarint(dst, uint64(all.Len()+all.NumFailed()))
+	for t := range all.Stored() {
 		dst = binfmt.AppendBytes(binfmt.AppendStrings(binary.AppendVarint(dst, t.At), t.Operation, t.Key), t.Command)
 		if long {
 			dst = binary.AppendUvarint(dst, t.Tries())
 		}
 		if version > 2 {
 			dst = logentry.AppendPeriod(append(dst, binfmt.ByteOf(t.Held)), t)
+		}
+		if version > 4 {
+			dst = logentry.AppendFailure(dst, t)
 		}
 	}
 	if dst = binary.AppendUvarint(dst, effects.Last); version > 2 {
@@ -78,6 +88,9 @@ func ReadPending(b []byte) (set timers.Timers, effects timers.Effects, err error
 		t.Held = b[0] > 2 && r.Uvarint() != 0
 		if b[0] > 3 {
 			logentry.ReadPeriod(&r, t)
+		}
+		if b[0] > 4 {
+			logentry.ReadFailure(&r, t)
 		}
 		r.Failed = r.Failed || set.Set(t) != nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
@@ -95,6 +96,10 @@ func (s *Stage) fireTimers() {
 func (s *Stage) retry(t, next *timers.Timer, failure error) {
 	d, again := s.Draft, *t
 	afterPause := d.Now + int64(time.Second)<<t.Failures
+	keeps := d.Has(feature.FailedTimers)
+	if keeps && !errortable.IsRefusal(failure) {
+		again.Failure = nextFailure(t.Failure, failure, d.Now)
+	}
 	switch {
 	case errortable.IsRefusal(failure):
 		again.At = d.Now + int64(time.Second)<<t.Refusals
@@ -103,13 +108,27 @@ func (s *Stage) retry(t, next *timers.Timer, failure error) {
 		}
 		_ = d.SetTimer(&again) // it replaces one of the same size
 	case next != nil && (t.Failures >= TimerRetries || next.At <= afterPause):
-		_ = d.SetTimer(next)
+		following := *next
+		following.Failure = again.Failure
+		_ = d.SetTimer(&following)
 	case t.Failures < TimerRetries:
 		again.At, again.Failures, again.Refusals = afterPause, t.Failures+1, 0
 		_ = d.SetTimer(&again)
-	default:
+	case keeps && d.State.Timers.CanKeep(t):
+		again.Failure.Final, again.Refusals = true, 0
+		_ = d.SetTimer(&again)
+	default: // the leader reports the loss when it applies the entry
 		d.CancelTimer(t.Operation, t.Key)
 	}
+}
+
+// nextFailure returns the record of a timer after another error. last is nil for the first one.
+func nextFailure(last *timers.Failure, err error, now int64) *timers.Failure {
+	f := &timers.Failure{Count: 1, Since: now, Error: quote.Shorten(err.Error(), timers.MaxErrorBytes)}
+	if last != nil {
+		f.Count, f.Since = last.Count+1, last.Since
+	}
+	return f
 }
 
 // Advance removes a timer that fires, in a state machine or an object. A recurring timer is set for its next time before its command runs. So the

@@ -59,7 +59,7 @@ func (s Reader) Pinned(at int64, members Members) (*History, error) {
 	}
 	h.IsCopy, h.Stamp, h.Life = s.Ledger.IsCopy(s.Name), globalindex.Stamp{Group: s.Group, Index: s.Index + 1}, globalindex.LifeOf(s.Ledger.Life())
 	_, h.misfit = s.Object.KeyStatus()
-	for t := range s.Timers.All() {
+	for t := range s.Timers.Stored() {
 		h.timers[string(binfmt.AppendStrings(nil, t.Operation, t.Key))] = t
 	}
 	return h, nil

@@ -107,7 +107,7 @@ func (h *recorder) Derivations() []byte { return derivationsFormat.Append(nil, h
 
 // timerVersions returns the derived versions of timers. before has the timers as they are before the entry.
 func (d *derivation) timerVersions(before *timers.Timers) (versions []history.Version) {
-	for t := range before.All() {
+	for t := range before.Stored() {
 		_, listed := slices.BinarySearchFunc(d.Timers, binfmt.AppendStrings(nil, t.Operation, t.Key), bytes.Compare)
 		if listed != d.AllOthers {
 			versions = append(versions, timerVersion(t.Operation, t.Key, t))

@@ -86,7 +86,7 @@ func (h *recorder) record(run *protocol.Run, answer int, ends bool) {
 	data := h.draft.Data()
 	if ends = ends && !h.endDone && !s.Ledger.Dormant(); ends {
 		h.endDone, data = true, nil
-		for t := range s.Timers.All() {
+		for t := range s.Timers.Stored() {
 			all = append(all, timerVersion(t.Operation, t.Key, t))
 		}
 	}
@@ -137,6 +137,9 @@ func timerVersion(operation, key string, old *timers.Timer) history.Version {
 	if old != nil {
 		v.Old = logentry.AppendPeriod(logentry.AppendTimer(v.Old, old), old)
 	}
+	if old != nil && old.Failure != nil {
+		v.Old = logentry.AppendFailure(v.Old, old)
+	}
 	return v
 }
 
@@ -148,5 +151,8 @@ func timerIn(version []byte) *timers.Timer {
 	r := binfmt.Reader{Rest: version[1:]}
 	t := logentry.ReadTimer(&r)
 	logentry.ReadPeriod(&r, t)
+	if len(r.Rest) > 0 { // only with feature.FailedTimers
+		logentry.ReadFailure(&r, t)
+	}
 	return t
 }

@@ -91,11 +91,16 @@ func (h *recorder) rewindTimers(r *history.Rewind, past *history.Past) (more boo
 		case sameTimer(want, present):
 		case want == nil:
 			h.draft.CancelTimer(operation, key)
-		case r.Stage == history.SettingTimers || present != nil && len(want.Command) < len(present.Command):
+		case r.Stage == history.SettingTimers || makesRoom(want, present):
 			_ = h.draft.SetTimer(want) // they all had room together
 		}
 	}
 	return false
+}
+
+// makesRoom reports whether the pending timers have more room after a timer replaces the present one, which may be nil.
+func makesRoom(want, present *timers.Timer) bool {
+	return present != nil && !present.Failed() && (want.Failed() || len(want.Command) < len(present.Command))
 }
 
 func timerNamed(versionKey []byte) (operation, key string) {
@@ -107,7 +112,8 @@ func sameTimer(a, b *timers.Timer) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.At == b.At && a.Every == b.Every && a.Phase == b.Phase && bytes.Equal(a.Command, b.Command)
+	sameTimes := a.At == b.At && a.Every == b.Every && a.Phase == b.Phase
+	return sameTimes && a.Failed() == b.Failed() && bytes.Equal(a.Command, b.Command)
 }
 
 // rewoundTimer returns the timer that a key has after a rewind, or nil, and whether its old one has fired since. Unless it may fire again, the key then

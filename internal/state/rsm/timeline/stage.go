@@ -131,7 +131,7 @@ func (h *recorder) beganWithTimers() bool {
 			added++
 		}
 	}
-	return added < h.draft.State.Timers.Len()
+	return added < h.draft.State.Timers.Len()+h.draft.State.Timers.NumFailed()
 }
 
 // adoptHistory takes over the history that came with the state of another group. That group may have changed more, so no earlier time can be read.

@@ -70,6 +70,8 @@ func Passes(it *protocol.Item, head protocol.Head, holder protocol.ID, successor
 			return head.TakesOver(it, holder)
 		case protocol.RequestCommand, protocol.RequestDeliver, protocol.RequestSkipItem, protocol.RequestDirect, protocol.RequestVoted, protocol.RequestHistory:
 			return false
+		case protocol.RequestRetryTimers: // it would take room that the holder counts on
+			return false
 		case protocol.RequestIndex:
 			return head.IsProbe()
 		case protocol.RequestCollect:
