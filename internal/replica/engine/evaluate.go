@@ -29,15 +29,16 @@ import (
 
 // evaluation stands for one that the apply worker was asked for. It is the trial.Observer that times its items.
 type evaluation struct {
-	member   *member
-	items    []protocol.Item
-	timed    []inflight.Evaluated // by item
-	intact   int                  // so many of the first items are still in their places in the queue, see directCoordinator.Expire
-	at       int64                // see lap
-	now      int64                // of the entry
-	rules    uint8
-	verdicts *globalindex.Verdicts // nil until it has made a claim, see claims.go
-	locks    bool                  // one of its items may lock the object
+	member     *member
+	items      []protocol.Item
+	timed      []inflight.Evaluated // by item
+	intact     int                  // so many of the first items are still in their places in the queue, see directCoordinator.Expire
+	at         int64                // see lap
+	now        int64                // of the entry
+	rules      uint8
+	verdicts   *globalindex.Verdicts // nil until it has made a claim, see claims.go
+	locks      bool                  // one of its items may lock the object
+	timerOffer *handover.Offer       // who may run a timer that this build has refused, or nil
 }
 
 func newEvaluation(m *member, items int) *evaluation {
@@ -119,6 +120,9 @@ func (e *evaluation) run(w *applier.Worker) {
 	leader.Observer, leader.Verdicts = e, e.verdicts
 	done, err := w.Evaluate(leader, e.now, e.items)
 	offers := m.advisor().OffersFor(w.State(), e.items, done, err)
+	if err == nil {
+		e.timerOffer = m.advisor().OfferForTimers(w.State(), done)
+	}
 	if err == nil && done.RewindFailure != nil {
 		e.passRewindOn(done.RewindFailure)
 	}
@@ -183,5 +187,7 @@ func (q *proposer) evaluated(
 	q.Pop(n)
 	if err != nil {
 		q.RefuseAll(err) // they must not overtake
+	} else if e.timerOffer != nil { // the entry puts the timer off, so the next leader tries it a moment later
+		m.handOver(e.timerOffer)
 	}
 }

@@ -113,7 +113,7 @@ func (a Advisor) OffersFor(s *rsm.State, items []protocol.Item, done *trial.Eval
 	found := make(map[string]*Offer) // many items have the same operation
 	for i := range done.Items {
 		err := cmp.Or(failure, done.Runs[done.Timers+i].Err)
-		if !errors.Is(err, group.ErrUnknownOperation) && !errors.Is(err, group.ErrStateMismatch) && !errors.Is(err, group.ErrIndexNotReady) {
+		if !mayNeedOtherBuild(err) {
 			continue
 		}
 		operations := protocol.Operations(&items[i], a.Spec.Name)
@@ -131,6 +131,30 @@ func (a Advisor) OffersFor(s *rsm.State, items []protocol.Item, done *trial.Eval
 		}
 	}
 	return offers
+}
+
+func mayNeedOtherBuild(err error) bool {
+	return errors.Is(err, group.ErrUnknownOperation) || errors.Is(err, group.ErrStateMismatch) ||
+		errors.Is(err, group.ErrIndexNotReady)
+}
+
+// OfferForTimers returns who else may run a timer that this build has refused in an evaluation, or nil. It runs on the
+// apply worker.
+func (a Advisor) OfferForTimers(s *rsm.State, done *trial.Evaluation) *Offer {
+	if len(done.Runs) == 0 {
+		return nil
+	}
+	for i := range done.Timers {
+		run := done.Runs[i]
+		if run.Timer == nil || !mayNeedOtherBuild(run.Err) {
+			continue
+		}
+		operations := []string{run.Timer.Operation}
+		if o := cmp.Or(a.OfferFor(s, operations, 0, nil), a.OfferForRows(run.Err, operations)); o.HasVoters() {
+			return o
+		}
+	}
+	return nil
 }
 
 // OfferForRows is OfferFor for an error of tables. It returns nil if that names no build that would help.

@@ -1,7 +1,9 @@
 package calls_test
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
@@ -43,6 +45,51 @@ func TestATableThatBeginsBesideAMigratingCanaryHasItsIndexes(t *testing.T) {
 		canary, _ := define(true)
 		if got, err := fillAndRead(t, fleettest.StartWith(t, old, old, canary).Node(0)); got != count || err != nil {
 			t.Errorf("the index begins with %d, %v; want %d", got, err, count)
+		}
+	})
+}
+
+// invoices returns a type whose command "start" sets a timer that writes a row, and its query that counts the runs.
+func invoices[R any](row R, renamed ...string) (group.Type, *group.Operation0[int, int], *group.Operation0[int, int]) {
+	customers := group.DefineObject("customer", func() *int { return new(int) }).OnDemand(group.OnDemand{})
+	table := group.Table(customers, "invoices", func(R) int { return 1 })
+	if len(renamed) > 0 {
+		table.Renamed(renamed[0], renamed[1])
+	}
+	issue := group.Command0WithMeta(customers, "issue", func(m group.Meta, issued *int) (int, error) {
+		*issued++
+		return 0, table.In(m).Put(row)
+	})
+	start := group.Command0WithMeta(customers, "start", func(m group.Meta, _ *int) (int, error) {
+		return 0, issue.Schedule(m, "next", m.Now().Add(time.Minute))
+	})
+	return customers, start, group.Query0(customers, "issued", func(issued *int) (int, error) { return *issued, nil })
+}
+
+func TestACanaryHandsOverForATimerThatItCannotRun(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		old, start, issued := invoices(struct{ Cents int }{1000})
+		canary, _, _ := invoices(struct{ Amount int }{1000}, "Cents", "Amount")
+		f := fleettest.StartWith(t, fleet.Config{Types: []group.Type{old}}, fleet.Config{Types: []group.Type{old}},
+			fleet.Config{Types: []group.Type{canary}})
+		const objects = 12
+		onCanary := 0
+		for i := range objects {
+			_, err := start.Call(t.Context(), f.Node(0), fmt.Sprint("customer/", i))
+			noErrors(t, err)
+			if f.Leader(fmt.Sprint("customer/", i)) == 2 {
+				onCanary++
+			}
+		}
+		if onCanary == 0 {
+			t.Fatal("the canary leads no object")
+		}
+		time.Sleep(time.Minute + 10*time.Second)
+		for i := range objects {
+			if got, err := issued.Call(t.Context(), f.Node(0), fmt.Sprint("customer/", i)); got != 1 || err != nil {
+				t.Errorf("customer/%d has %d invoices, %v", i, got, err)
+			}
 		}
 	})
 }
