@@ -38,7 +38,7 @@ const (
 	GroupStatus   Of[view.GroupStatus]    = "GET /v1/groups/{name}"
 	Explain       Of[view.Explanation]    = "GET /v1/groups/{name}/explain"
 	Top           Of[view.Top]            = "GET /v1/top?by&limit&no_shards"
-	Effects       Of[view.Effects]        = "GET /v1/effects?group&type&action&id&limit"
+	Effects       Of[view.Effects]        = "GET /v1/effects?group&type&action&id&failing&limit"
 	Messages      Of[view.Messages]       = "GET /v1/messages?group&limit"
 	FailingTimers Of[view.FailingTimers]  = "GET /v1/timers/failing?group&type&after&limit"
 	History       Of[[]view.Event]        = "GET /v1/history?group&limit"
@@ -63,6 +63,7 @@ type About struct {
 	Type          string      // of groups
 	Action        string      `msgpack:",omitempty"` // of effects
 	Effect        string      `msgpack:",omitempty"` // id
+	Failing       bool        `msgpack:",omitempty"` // only effects that have failed or are unreadable
 	Used          bool        // leave out groups that nobody has used yet
 	Names         bool        `msgpack:",omitempty"` // list only names, from a catalog that is up to date
 	AsIs          bool        `msgpack:",omitempty"` // list from a copy of the catalog even if it may lack groups

@@ -16,17 +16,22 @@ import (
 
 // Effects asks for the oldest effects that match.
 type Effects struct {
-	Filter effects.Filter
-	Limit  int
+	Filter  effects.Filter
+	Limit   int
+	Failing bool `msgpack:",omitempty"` // release 7 ignores it
 }
 
 // EffectsHere answers rpc.OpEffects: those of the groups that this node leads.
 func (in *Inspector) EffectsHere(r Effects) effects.List {
+	if r.Failing {
+		return in.EffectRunner.ListFailing(r.Filter, listLimit(r.Limit))
+	}
 	return in.EffectRunner.List(r.Filter, listLimit(r.Limit))
 }
 
 func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about api.About) (view.Effects, error) {
-	r := Effects{effects.Filter{Group: about.Group, Type: about.Type, Action: about.Action, ID: about.Effect}, listLimit(about.Limit)}
+	filter := effects.Filter{Group: about.Group, Type: about.Type, Action: about.Action, ID: about.Effect}
+	r := Effects{Filter: filter, Limit: listLimit(about.Limit), Failing: about.Failing}
 	ns, now := catalog.NamesOf(c.Nodes()), in.Exec.Now()
 	v := view.Effects{Oldest: []view.PendingEffect{}, Unanswered: []string{}}
 	listed := make(map[string]bool) // a former leader may not know yet that it is one

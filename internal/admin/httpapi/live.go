@@ -203,6 +203,9 @@ func (s *Server) follow(w http.ResponseWriter, r *http.Request) error {
 	if who := callerOf(r); who.all && who.token { // the console offers changes only to those who have shown that they may make them
 		w.Header().Set("Raftfleet-Role", roleAll)
 	}
+	if who := callerOf(r); who.all || who.state { // the console reads a state unasked only for them
+		w.Header().Set("Raftfleet-Sees", "states")
+	}
 	events := s.beginEvents(w, r)
 	pace := time.NewTicker(livePace)
 	defer pace.Stop()

@@ -144,6 +144,7 @@ var parameters = map[string]string{
 	"group": "name of a group; repeat it for more", "as": "new name of the only group",
 	"no_shards":     "true leaves the shards of global indexes out of the list of groups",
 	"failed":        "true lists the failed timers instead of the pending ones",
+	"failing":       "true lists only effects that have failed, or that their leader cannot read",
 	"pause_effects": "true keeps the effects of the restored groups from running until they are resumed",
 	"keep_existing": "true leaves a group out if the fleet has one of its name",
 

@@ -204,7 +204,7 @@ func parametersFor(route description) []object {
 			schema = object{"type": "integer", "minimum": 0}
 		case slices.Contains([]string{"used",
 			"load", "reverse", "keep", "force", "wait", "local", "partial", "keep_existing", "drop_lingering", "pause_effects",
-			"dry_run", "allow_duplicates", "key_prefix", "json_names", "no_shards", "failed"}, name):
+			"dry_run", "allow_duplicates", "key_prefix", "json_names", "no_shards", "failed", "failing"}, name):
 			schema = object{"type": "boolean"}
 		}
 		add("query", name, name == "ask", parameters[name], schema)

@@ -19,7 +19,7 @@ func Ask[T any](ctx context.Context, c *Client, q api.Of[T], about api.About) (v
 	route, names := parametersOf(string(q))
 	values := queryOf("by", about.By, "node", about.Node, "group", about.Group, "prefix", about.Prefix, "type", about.Type, "action", about.Action,
 		"id", about.Effect, "used", ifSet(about.Used), "load", ifSet(about.Load), "no_shards", ifSet(about.NoShards),
-		"after", about.After, "limit", ifSet(max(about.Limit, 0)))
+		"failing", ifSet(about.Failing), "after", about.After, "limit", ifSet(max(about.Limit, 0)))
 	maps.DeleteFunc(values, func(name string, _ []string) bool { return !slices.Contains(names, name) })
 	r := request{route: route, thing: about.Node + about.Group, query: values}
 	if strings.HasPrefix(route, http.MethodPost) {
@@ -60,7 +60,7 @@ func aboutOf(r *http.Request, names []string) (api.About, error) {
 	about := api.About{
 		Node: r.PathValue("node") + q.text("node"), Group: r.PathValue("name") + q.text("group"), By: q.text("by"), Action: q.text("action"), Effect: q.text("id"),
 		Prefix: q.text("prefix"), Type: q.text("type"), Used: q.flag("used"), Load: q.flag("load"), After: q.text("after"), Limit: int(min(q.number("limit"), 1<<30)),
-		NoShards: q.flag("no_shards"),
+		NoShards: q.flag("no_shards"), Failing: q.flag("failing"),
 	}
 	if !slices.Contains([]string{"", "load", "size", "timers"}, about.By) {
 		q.fail("use load, size or timers", "by is %q", about.By)

@@ -88,13 +88,22 @@ type List struct {
 }
 
 // List returns the effects that match, of the groups that are led here.
-func (r *Runner) List(f Filter, limit int) (l List) {
+func (r *Runner) List(f Filter, limit int) List { return r.list(f, limit, false) }
+
+// ListFailing is List for the effects that have failed on this leader, or that its build cannot read.
+func (r *Runner) ListFailing(f Filter, limit int) List { return r.list(f, limit, true) }
+
+func (r *Runner) list(f Filter, limit int, onlyFailing bool) (l List) {
 	trim := func() {
 		slices.SortStableFunc(l.Oldest, func(a, b Status) int { return cmp.Compare(b.Age, a.Age) })
 		l.Oldest = l.Oldest[:min(len(l.Oldest), limit)]
 	}
 	now := r.config.Exec.Monotonic()
 	r.each(f, func(g Group, _ *Table, run *run) {
+		failing := run.state == Unreadable || (run.failures > 0 && run.state != Succeeded)
+		if onlyFailing && !failing {
+			return
+		}
 		s := status(g, run.effect, run)
 		s.Age = time.Duration(max(now-run.began, 0)) // at the same time for all
 		if l.Total, l.Oldest = l.Total+1, append(l.Oldest, s); len(l.Oldest) > 2*limit {

@@ -30,7 +30,8 @@ func lookInside(p *page, c *httpapi.Client) {
 	}
 	open := func(name string) {
 		p.run(fmt.Sprintf("location.hash = '#/group/%s'", url.PathEscape(name)))
-		p.await("a group, without its state", fmt.Sprintf(`document.querySelector('h1 .name').innerText === %q && document.querySelector('#query select') && !document.querySelector('pre')`, name))
+		const opened = `document.querySelector('h1 .name').innerText === %q && document.querySelector('#query select')`
+		p.await("a group", fmt.Sprintf(opened, name))
 		p.run(`document.querySelector('#read-state').click()`)
 	}
 	open("large")

@@ -30,13 +30,31 @@ export function readTables() {
   request('tables', `groups/${segment(seen.name)}/rows`, ({ tables }) => ({ all: tables }));
 }
 
-// inside returns the panels for a group.
+const smallState = 256 * 1024; // bytes of a group whose state is read without a click
+
+let states = false; // the token allows reading them
+
+export const allowStates = (allowed) => {
+  states = allowed;
+};
+
+// inside returns the panels for a group: its state and queries, and its tables and history.
 export function inside(g, page) {
-  if (['catalog', '.', '..'].includes(g.name)) return false; // a browser removes . and .. from a path
+  if (['catalog', '.', '..'].includes(g.name)) return {}; // a browser removes . and .. from a path
   seen.name = g.name;
   followAddress(page);
   if (!seen.types || seen.types.error && now() - seen.types.at > 5000) request('types', 'types', (all) => ({ all }));
-  return [h('div', { class: 'columns', 'data-key': 'inside' }, statePanel(g), queryPanel(g)), tablesPanel(g), rowsPanel(), historyPanel(g)];
+  if (states && !seen.state && isSmall(g)) readState();
+  return {
+    state: h('div', { class: 'columns', 'data-key': 'inside' }, statePanel(g), queryPanel(g)),
+    data: [tablesPanel(g), rowsPanel(), historyPanel(g)],
+  };
+}
+
+// isSmall reports whether a group's state is known to be small. Tables are no part of the state.
+function isSmall(g) {
+  const rows = (g.pending?.tables ?? []).reduce((sum, t) => sum + t.bytes, 0);
+  return g.unused || (Boolean(g.leader || g.elects_when_called) && g.snapshot_size - rows <= smallState && g.load.bytes - rows <= 16 * smallState);
 }
 
 function statePanel(g) {

@@ -12,10 +12,11 @@ import * as reads from './reads.js';
 import * as rows from './rows.js';
 import { Stream } from './stream.js';
 import { group, node } from './things.js';
+import { work } from './work.js';
 import { clock, count, now } from './words.js';
 
-const pages = { '': fleet, groups, moves: moving, events: happened, group, node, indexes, index };
-const links = [['', 'Fleet'], ['groups', 'Groups'], ['moves', 'Moves'], ['events', 'Events'], ['indexes', 'Indexes']];
+const pages = { '': fleet, groups, moves: moving, events: happened, group, node, indexes, index, work };
+const links = [['', 'Fleet'], ['groups', 'Groups'], ['moves', 'Moves'], ['events', 'Events'], ['indexes', 'Indexes'], ['work', 'Work']];
 
 const main = document.getElementById('main');
 const search = document.getElementById('search');
@@ -56,6 +57,7 @@ function open() {
 
 function render() {
   allowActs(stream.role === 'all');
+  inside.allowStates(stream.seesStates);
   const status = stream.answers['/v1/status']?.answer;
   const problems = status?.problems.length ?? 0;
   const content = stream.failure?.status === 401 ? login() : pages[page.name].show(page, (question) => stream.answers[question]);

@@ -1,4 +1,5 @@
 // Reads what is inside a group, and keeps the answers. Such reads wake the group and need a right of their own, so they wait for a click.
+// Only a small state is read when its page opens.
 
 import { h } from './dom.js';
 import { quiet } from './parts.js';

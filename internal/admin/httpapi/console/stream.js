@@ -9,6 +9,7 @@ export class Stream {
   answers = {}; // by question: {answer} or {error}
   heard = 0; // when the node was last heard; 0 before that
   role = null; // what the token allows, if there is one
+  seesStates = false; // the caller may read the states of groups
   failure = null; // why there is no connection: {error, remedy, status}
   #questions = '';
   #abort = null;
@@ -59,6 +60,7 @@ export class Stream {
         throw Object.assign(new Error(reason.error), { remedy: reason.remedy, status: response.status });
       }
       this.role = response.headers.get('Raftfleet-Role');
+      this.seesStates = response.headers.get('Raftfleet-Sees') === 'states';
       setClock(response.headers.get('Date'));
       await this.#read(response.body, alive);
       throw new Error('the node closed the connection');

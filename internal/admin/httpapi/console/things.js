@@ -5,10 +5,9 @@ import { inside } from './inside.js';
 import { groupTable } from './lists.js';
 import { command, dot, events, facts, groupLink, isUrgent, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
 import { anyShard, hasShards } from './shards.js';
-import { bytes, clock, count, number, operand, progress, rate, since } from './words.js';
+import { bytes, count, number, operand, progress, rate, since } from './words.js';
+import { pendingWork } from './work.js';
 import { nodeState } from './zones.js';
-
-const time = (at) => h('time', { datetime: at, title: at }, clock(at));
 
 export const group = {
   questions: (page) => [`/v1/groups/${segment(page.thing)}`, `/v1/groups/${segment(page.thing)}/explain`, `/v1/history?group=${encodeURIComponent(page.thing)}&limit=30`],
@@ -17,29 +16,33 @@ export const group = {
     const title = (tone, ...more) => h('h1', {}, dot(tone), h('span', { class: 'name' }, page.thing), ...more);
     if (!status?.answer) return [h('section', { class: 'summary' }, title('off')), panel('Members', status, () => [])];
     const g = status.answer;
+    const { state, data } = inside(g, page);
     if (g.unused) {
       return [h('section', { class: 'summary', 'data-key': 'summary' }, title('off', ' ', tag(g.type)),
-        facts([['State', 'not used yet: it gets its members with its first command'], ['Replicas', number(g.replicas)]])), inside(g, page)];
+        facts([['State', 'not used yet: it gets its members with its first command'], ['Replicas', number(g.replicas)]])), state, data];
     }
     const ledger = g.pending?.ledger;
+    const urgent = g.problems.some(isUrgent); // then the problems come first, since the group may not answer
     return [
       h('section', { class: 'summary', 'data-key': 'summary' },
-        title((!g.leader && !g.elects_when_called) || g.problems.some(isUrgent) ? 'bad' : g.problems.length || g.at_risk || g.members.some((m) => m.unresponsive) ? 'warn' : 'ok', ' ', tag(g.type)),
+        title((!g.leader && !g.elects_when_called) || urgent ? 'bad' : g.problems.length || g.at_risk || g.members.some((m) => m.unresponsive) ? 'warn' : 'ok', ' ', tag(g.type)),
         facts([
           ['Leader', [leader(g), g.leader && g.preferred && g.preferred !== g.leader && h('span', { class: 'quiet' }, ` should be ${g.preferred}`)]],
           ['At risk', g.at_risk && tag('one failure from losing its majority', 'warn')],
-          ['Term', number(g.term)], ['Commit index', number(g.commit)],
           ['Calls', `${rate(g.load.commands_per_second)} commands/s, ${rate(g.load.queries_per_second)} queries/s`],
           ['Size', bytes(g.load.bytes)],
-          ['State', g.unloaded ? 'asleep, on disk only' : g.asleep ? 'asleep' : 'awake'], ['Recovered', g.recovered],
+          ['Activity', g.unloaded ? 'asleep, on disk only' : g.asleep ? 'asleep' : 'awake'], ['Recovered', g.recovered],
           ['Keys', ledger?.keys > 0 && `${number(ledger.keys)} of ${number(ledger.max_keys)}`],
-          ['Decisions kept', ledger?.decisions > 0 && number(ledger.decisions)],
         ])),
-      g.problems.length > 0 && problems(g.problems),
-      panel('Members', status, () => members(g)),
-      inside(g, page),
+      urgent && problems(g.problems),
+      state,
+      pendingWork(g),
+      ledger && owed(ledger, g.name),
+      !urgent && g.problems.length > 0 && problems(g.problems),
+      data,
+      panel('Members', status, () => members(g), h('span', { class: 'quiet' }, raft(g))),
       h('div', { class: 'columns' },
-        h('div', {}, size(g), ledger && owed(ledger, g.name), pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
+        h('div', {}, size(g), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
         panel('Elections and moves', history, (list) => events(list, g.name))),
     ];
   },
@@ -60,6 +63,9 @@ function size(g) {
 
 const caughtUp = 250; // entries that a member may lack while its group can rely on it
 
+const raft = (g) => [`term ${number(g.term)}`, `commit index ${number(g.commit)}`,
+  g.pending?.ledger?.decisions > 0 && `${count(g.pending.ledger.decisions, 'decision')} kept`].filter(Boolean).join(', ');
+
 function members(g) {
   return table(['Node', 'Zone', 'Role', '#Applied', '#Lag', ''], g.members.map((m) => ({
     key: m.member_id,
@@ -68,14 +74,6 @@ function members(g) {
       m.failed ? [tag('failed', 'bad'), ` ${m.failed}`] : m.receiving ? [tag('receiving the state', 'warn'), m.copy ? ` ${progress(m.copy)}` : ''] : m.unresponsive ? tag('does not answer', 'bad') : m.lag > caughtUp && tag('catching up', 'warn'),
     ],
   })));
-}
-
-function pending(p) {
-  if (!p || p.timers + p.effects === 0) return false;
-  return [
-    p.timers > 0 && panel('Timers', { answer: p }, () => table(['Fires', 'Command', 'Key'], p.first_timers.map((t) => ({ key: `${t.operation} ${t.key}`, cells: [time(t.at), t.operation, t.key] }))), h('span', { class: 'quiet' }, number(p.timers))),
-    p.effects > 0 && panel('Effects', { answer: p }, () => table(['Action', 'Key', '#Failures', 'Last error'], p.oldest_effects.map((e) => ({ key: e.id, cells: [e.action, e.key, number(e.failures), e.error ?? ''] })), true), h('span', { class: 'quiet' }, number(p.effects))),
-  ];
 }
 
 // owed shows the transaction that holds a group, and the messages that it has sent.
