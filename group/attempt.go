@@ -48,6 +48,9 @@ func (o *Operation[S, A, R]) GiveUp(arg A) error { return o.core.endEffect(&arg,
 // The rules of [Operation.GiveUp] apply: the command is applied exactly once, and not at all if the effect was
 // canceled or replaced. If the command returns an error in an object, the effect runs again with the same id. So let
 // the command record a result that it cannot use, instead of rejecting it.
+//
+// The argument counts toward [Config.MaxCommandBytes]. If it is too large, the effect stays pending and is reported. It
+// runs again only if an operator retries it, or if another replica becomes the leader.
 func (o *Operation[S, A, R]) Finish(arg A) error { return o.core.endEffect(&arg, true) }
 
 // Finish is [Operation.Finish] without an argument.

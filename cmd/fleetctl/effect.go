@@ -48,7 +48,7 @@ func newEffectList(a *app) *cobra.Command {
 		Long: "ls lists pending effects, as reported by the leaders of their groups. The AGE and FAILURES columns\n" +
 			"start again from zero when a group's leader changes.\n\n" +
 			"STATE is one of waiting (for its turn to run), running, backoff (after a failure), unreadable (the\n" +
-			"deployed version cannot run it), paused or succeeded.",
+			"deployed version cannot run it), unrecorded (its result is too large), paused or succeeded.",
 		Example: "  fleetctl effect ls\n  fleetctl effect ls --type order --action notify",
 	}, func(ctx context.Context, f view.EffectFilter) error {
 		if limit <= 0 || limit > 1000 {

@@ -24,7 +24,9 @@ type PendingEffect struct {
 	Ended bool   `json:"ended"` // the group has ended itself
 	Node  string `json:"node"`  // that leads the group
 	Effect
-	State string    `json:"state"` // waiting (for its turn), running, backoff (after a failure), unreadable (for the leader's build), paused, succeeded
+	// State is waiting (for its turn), running, backoff (after a failure), unreadable (for the leader's build),
+	// unrecorded (because its result is too large), paused or succeeded.
+	State string    `json:"state"`
 	Since time.Time `json:"since"` // when it was committed or, if that was later, when the node began to lead
 }
 

@@ -21,6 +21,10 @@ func effectProblems(causes effects.Causes) (out []view.Problem) {
 		if e.State == effects.Unreadable {
 			reason = fmt.Sprintf("its effect %s with the key %q is waiting, because the leader's build cannot run it: %s", e.Action, e.Key, firstLine(e.Error))
 		}
+		if e.State == effects.Unrecorded {
+			reason = fmt.Sprintf("its effect %s with the key %q has run, but its result is too large to record: %s",
+				e.Action, e.Key, firstLine(e.Error))
+		}
 		if c.Effects > 1 {
 			reason += fmt.Sprintf(" (and %s of this action in groups of type %q)", count(c.Effects-1, "other effect"), e.Of.Type)
 		}
@@ -31,6 +35,10 @@ func effectProblems(causes effects.Causes) (out []view.Problem) {
 		})
 		if e.State == effects.Unreadable {
 			out[len(out)-1].Remedy = "deploy a build that has the action and can read its argument, declaring old fields with Renamed or Dropped; to discard the effects use fleetctl effect cancel; to skip one item of a consumer's batch use fleetctl effect skip"
+		}
+		if e.State == effects.Unrecorded {
+			out[len(out)-1].Remedy = "raise the group's MaxCommandBytes, or deploy a build with a smaller result. Then run it " +
+				"again with fleetctl effect retry " + which + ", or discard it with fleetctl effect cancel"
 		}
 	}
 	return out

@@ -162,4 +162,6 @@ const (
 	AdoptedRows Feature = Release8
 	// A timer of an object records its failures, and is kept after its last retry.
 	FailedTimers Feature = Release8
+	// Effects and streams belong to one object of their name, and follow it through rewinds.
+	Identities Feature = Release8
 )

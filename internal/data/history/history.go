@@ -161,7 +161,14 @@ type Record struct {
 	Ended   int64 `msgpack:"e,omitempty"` // when the object has last ended
 	Burying bool  `msgpack:"u,omitempty"` // its rows are still being moved into the history
 
-	Rewind *Rewind `msgpack:"r,omitempty"` // the last one
+	Rewind *Rewind  `msgpack:"r,omitempty"` // the last one
+	Former []Former `msgpack:"l,omitempty"` // the oldest first; only with feature.Identities
+}
+
+// A Former is an earlier object of the name. See package lifecycle.
+type Former struct {
+	Object uint64 `msgpack:"o"`
+	Until  int64  `msgpack:"u"` // when it gave up the name
 }
 
 // A Rewind is an object's part in one.

@@ -64,7 +64,7 @@ func (s *Schema) Describe(from rows.Reader, pending Pending) (all []Info) {
 
 func (info *Info) describe(from rows.Reader, t *Table, r *record, pending Pending) {
 	if info.KeyShape, info.Stream, info.Failure = r.KeyShape, isStream(r.KeyShape), r.Failure; info.Stream {
-		info.Trimmed, info.Last = r.Trimmed.Number, r.lastNumber(from, info.Name)
+		info.Trimmed, info.Last = r.beforeFirst(), r.lastNumber(from, info.Name)
 	}
 	for _, s := range r.Indexes {
 		size := from.Size(indexSpace(info.Name, s.Name))

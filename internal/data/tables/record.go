@@ -33,6 +33,9 @@ type record struct {
 	// Salt is mixed into the incarnations, so that no other stream has the same positions, not even a later one of this name. See Leader.NamesStreams.
 	Salt uint64 `msgpack:"s,omitempty"`
 
+	// Left is nil unless a rewind has left the items of another object in the stream.
+	Left *leftItems `msgpack:"l,omitempty"`
+
 	Failure  string `msgpack:"e,omitempty"` // why the last upkeep has failed
 	FailedAt int64  `msgpack:"a,omitempty"` // without a Failure: when trimming last had to wait for other builds
 }

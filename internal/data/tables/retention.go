@@ -43,6 +43,8 @@ func (t *Table) trimAt(from rows.Reader, r *record, keep Retention) int64 {
 	case slices.ContainsFunc(t.Consumers, func(name string) bool { return !r.hasConsumer(name) }):
 	case keep.Items > 0 && count > keep.Items:
 		return tooMany
+	case r.Trimmed.Number < r.lastLeft() && keep.For == 0:
+		return r.Left.Until
 	case keep.For > 0:
 		return itemAt(from, t.Name, r.Trimmed.Number+1).Time + int64(keep.For)
 	}

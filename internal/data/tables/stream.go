@@ -60,6 +60,9 @@ func (r *record) lastNumber(from rows.Reader, stream string) uint64 {
 
 // position returns that of an item from the last trimmed one on, and zero beyond the end.
 func (r *record) position(from rows.Reader, stream string, number uint64) Position {
+	if number != 0 && number == r.lastLeft() { // it differs from that of the item, so a reader of the last object stops
+		return Position{start.Incarnation, number}
+	}
 	if number == r.Trimmed.Number {
 		return cmp.Or(r.Trimmed, start)
 	}
@@ -126,7 +129,10 @@ func (tx *Tx) Read(t *Table, after Position, limit int) (items []Item, next Posi
 		return nil, next, err
 	}
 	if after == (Position{}) {
-		after.Number = r.Trimmed.Number
+		after.Number = r.beforeFirst()
+	}
+	if after.Number < r.lastLeft() {
+		return nil, next, fmt.Errorf("stream %q, item %d: %w", t.Name, after.Number, ErrBroken)
 	}
 	if after.Number < r.Trimmed.Number {
 		return nil, next, fmt.Errorf("stream %q begins after item %d, not %d: %w", t.Name, r.Trimmed.Number, after.Number, ErrTrimmed)

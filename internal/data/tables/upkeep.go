@@ -63,7 +63,7 @@ func (t *Table) adopted(r *record, members Members) *record {
 	for _, name := range t.Consumers {
 		if !r.hasConsumer(name) && members.AllHave(t.Name, readerMark(name)) {
 			edit()
-			next.Consumers = append(next.Consumers, consumer{Name: name, Done: r.Trimmed.Number, Sent: r.Trimmed.Number})
+			next.Consumers = append(next.Consumers, consumer{Name: name, Done: r.beforeFirst(), Sent: r.beforeFirst()})
 		}
 	}
 	return next

@@ -47,7 +47,7 @@ func (t *Table) Change(ctx context.Context, g Group, c Change) (changed int, err
 		case !c.Filter.matchesGroup(g.Names()) || !c.Filter.matches(e):
 		case c.Cancel:
 			numbers = append(numbers, e.Number)
-		case r != nil && r.state == Backoff:
+		case r != nil && (r.state == Backoff || r.state == Unrecorded):
 			r.wake()
 			changed++
 		}

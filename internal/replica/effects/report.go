@@ -21,8 +21,19 @@ const (
 	Running    State = "running"
 	Backoff    State = "backoff"    // after a failure
 	Unreadable State = "unreadable" // for this build, so it is not tried
+	Unrecorded State = "unrecorded" // its result is too large, so it waits for an operator
 	Succeeded  State = "succeeded"  // its removal is not applied yet
 )
+
+func (s State) waitsForOperator() bool { return s == Unreadable || s == Unrecorded }
+
+// class is the same for all states of an effect that is being retried.
+func (s State) class() State {
+	if s.waitsForOperator() {
+		return s
+	}
+	return Backoff
+}
 
 // Status describes a pending effect.
 type Status struct {
@@ -174,7 +185,7 @@ func (all *Causes) Add(c Cause) {
 	for i := range *all {
 		known := &(*all)[i]
 		if known.Example.Of.Type != c.Example.Of.Type || known.Example.Action != c.Example.Action ||
-			(known.Example.State == Unreadable) != (c.Example.State == Unreadable) {
+			known.Example.State.class() != c.Example.State.class() {
 			continue
 		}
 		if seen++; seen == maxCauses || known.Example.Error == c.Example.Error || loglimit.Kind(known.Example.Error) == loglimit.Kind(c.Example.Error) {
@@ -196,7 +207,7 @@ func (r *Runner) Failing() Causes { return r.FailingIn(Filter{}) }
 func (r *Runner) FailingIn(f Filter) (all Causes) {
 	now := r.config.Exec.Monotonic()
 	r.each(f, func(g Group, _ *Table, run *run) {
-		if run.keepsFailing(now) || run.state == Unreadable {
+		if run.keepsFailing(now) || run.state.waitsForOperator() {
 			all.Add(Cause{status(g, run.effect, run), 1})
 		}
 	})

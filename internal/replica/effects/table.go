@@ -67,7 +67,7 @@ func (t *Table) Apply(g Group, out *rsm.Output) {
 			r.cancel()
 		}
 	}
-	t.pending.Detach() // the output says which are replaced. The others may have the same key, if their group has ended
+	t.pending.Untrack() // the output says which are replaced. The others may have the same key, if their group has ended
 	for _, e := range out.Started {
 		_, _ = t.pending.Add(e) // the state had room for it
 		t.start(g, e)
@@ -217,6 +217,14 @@ func (t *Table) succeed(g Group, r *run) bool {
 			continue
 		}
 		action.failures.Add(1)
+		if isTooLarge(err) {
+			c.Log.Log(slog.LevelWarn, "effect result "+names.Type+" "+e.Action, "the result of an effect is too large to record",
+				"group", names.Group, "effect", e.Action, "key", e.Key, "error", quote.Shorten(err.Error(), 2000))
+			if t.awaitRetry(c.Exec, r, err) != nil {
+				return false
+			}
+			continue
+		}
 		c.Log.Log(slog.LevelWarn, "effect "+names.Type+" "+e.Action+" "+loglimit.Kind(err.Error()), "an effect failed and is tried again",
 			"group", names.Group, "effect", e.Action, "key", e.Key, "error", quote.Shorten(err.Error(), 2000), "retry_in", backoff.String())
 		if t.backOff(c.Exec, r, err, backoff/2+time.Duration(c.Rand(int(backoff)))) != nil {
@@ -241,7 +249,7 @@ func (t *Table) attempt(g Group, r *run) error {
 			t.acting.Add(-1)
 			done <- err
 		}()
-		if err = g.Act(ctx, r.effect); err != nil && !isOutOfTurn(err) {
+		if err = g.Act(ctx, r.effect); err != nil && !isOutOfTurn(err) && !isTooLarge(err) {
 			err = errors.New(err.Error()) // Error is code of the program too, and may panic on a nil pointer
 		}
 	})

@@ -86,7 +86,7 @@ func (s *State) forgetLife(next *object.Object) {
 	}
 	if feature.Lives.In(s.Rules) {
 		s.Timers = timers.Timers{} // a command can set one after End
-		s.Effects.Detach()
+		lifecycle.EndObject(&s.Effects, s.Rules)
 	}
 }
 

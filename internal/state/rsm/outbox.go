@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
@@ -82,6 +83,7 @@ func (c *command) CancelTimer(operation, key string) { c.state.Timers.Cancel(ope
 func (c *command) Do(action, key string, arg []byte) error {
 	s := c.state
 	added := &timers.Effect{Group: s.Group, Number: s.Effects.Last + 1, Action: action, Key: key, Arg: arg}
+	added.Object = s.Effects.Object
 	if feature.StableEffectIDs.In(s.Rules) {
 		added.Order, added.Index, added.Number = added.Number, c.index, c.effectNumber(action, key)
 	}
@@ -140,6 +142,8 @@ func (c *command) ScheduleEvery(operation, key string, first time.Time, every ti
 }
 
 func (c *command) TimersOf(operation string) []outbox.Timer { return c.state.Timers.Of(operation) }
+
+func (c *command) Become(object uint64) { c.state.Effects.Become(object, globalindex.Reserved) }
 
 func (c *command) ReplaceArgument(number uint64, arg []byte) error {
 	old := c.state.Effects.Get(number)

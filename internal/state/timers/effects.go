@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -25,7 +26,8 @@ type Effect struct {
 	// If Index is 0, Number counts the group's effects. Otherwise Order does, Number is a hash, and Index is that of the command's entry.
 	Index, Order uint64
 
-	Since int64 // the group's time when it began, in ns since 1970; 0 if the rules did not record that
+	Since  int64  // the group's time when it began, in ns since 1970; 0 if the rules did not record that
+	Object uint64 // that has started it, see Effects.Object
 }
 
 // ID returns what no other effect has.
@@ -46,10 +48,16 @@ func (e *Effect) Precedes(later *Effect) bool {
 
 func (e *Effect) size() int { return len(e.Action) + len(e.Key) + len(e.Arg) }
 
+// NoObject is the Object of an effect whose object can never return.
+const NoObject = math.MaxUint64
+
 // Effects are the pending effects of a group. The zero value has none.
+//
+// A name has one object after another, and an effect belongs to the one that has started it. The effects of the others
+// are detached. They still run, but nothing finds, replaces or cancels them, and their results are dropped.
 type Effects struct {
 	Last     uint64 // position of the newest effect
-	Detached uint64 // position of the newest one that a group has left when it ended. These cannot be found, so nothing replaces or cancels them
+	Object   uint64 // the identity of the present object: the value of Last when the one before it ended
 	bySlot   map[slot]*Effect
 	byNumber map[uint64]*Effect
 	bytes    int
@@ -57,7 +65,7 @@ type Effects struct {
 
 // Clone returns a table with the same effects.
 func (t *Effects) Clone() Effects {
-	return Effects{t.Last, t.Detached, maps.Clone(t.bySlot), maps.Clone(t.byNumber), t.bytes}
+	return Effects{t.Last, t.Object, maps.Clone(t.bySlot), maps.Clone(t.byNumber), t.bytes}
 }
 
 // Len returns how many effects are pending.
@@ -66,10 +74,51 @@ func (t *Effects) Len() int { return len(t.byNumber) }
 // Attached returns how many of them are not detached.
 func (t *Effects) Attached() int { return len(t.bySlot) }
 
-// Detach keeps all pending effects apart from later ones.
-func (t *Effects) Detach() {
-	t.Detached = t.Last
+// IsAttached reports whether an effect belongs to the present object.
+func (t *Effects) IsAttached(e *Effect) bool { return e.Object == t.Object }
+
+// NextObject returns an identity that no object of the name has had.
+func (t *Effects) NextObject() uint64 { return t.Last + 1 }
+
+// Become makes object the present one. The effects that it has started are attached, and all others are detached.
+// Those of the action stays belong to the name instead, so they remain as they are.
+func (t *Effects) Become(object uint64, stays string) {
+	former := t.Object
+	t.Object, t.Last = object, max(t.Last, object)
 	clear(t.bySlot)
+	for _, e := range t.byNumber {
+		if e.Action == stays && e.Object == former {
+			e = t.assign(e, object)
+		} else if e.Action == stays && e.Object == object {
+			e = t.assign(e, NoObject)
+		}
+		if t.IsAttached(e) {
+			t.bySlot[slot{e.Action, e.Key}] = e
+		}
+	}
+}
+
+// Detach is the end of an object before feature.Identities. Its effects are detached for good.
+func (t *Effects) Detach() {
+	t.Object = t.Last
+	for _, e := range t.bySlot {
+		t.assign(e, NoObject)
+	}
+	clear(t.bySlot)
+}
+
+// Untrack lets a copy hold the effects of all objects side by side, whatever their keys are.
+func (t *Effects) Untrack() {
+	t.Object = NoObject - 1
+	clear(t.bySlot)
+}
+
+// assign replaces a pending effect with a copy for another object, because clones of the table share the effect.
+func (t *Effects) assign(e *Effect, object uint64) *Effect {
+	moved := *e
+	moved.Object = object
+	t.byNumber[e.Number] = &moved
+	return &moved
 }
 
 // Ordered returns the pending effects, the oldest first.
@@ -95,7 +144,7 @@ func (t *Effects) Find(action, key string) *Effect { return t.bySlot[slot{action
 
 // Add adds an effect in place of the one with the same action and key, which it returns.
 func (t *Effects) Add(added *Effect) (replaced *Effect, err error) {
-	attached := added.Position() > t.Detached
+	attached := t.IsAttached(added)
 	if attached {
 		replaced = t.Find(added.Action, added.Key)
 	}
@@ -123,7 +172,7 @@ func (t *Effects) Remove(e *Effect) {
 	if e == nil {
 		return
 	}
-	if e.Position() > t.Detached {
+	if t.IsAttached(e) {
 		delete(t.bySlot, slot{e.Action, e.Key})
 	}
 	delete(t.byNumber, e.Number)

@@ -36,7 +36,7 @@ var modelMutants = []Mutant{
 	foundByModel("timer-outlives-a-group-that-lingers", "internal/state/rsm/life.go",
 		"s.Timers = timers.Timers{} // a command", "_ = timers.Timers{} // a command", "Grouptest", "keys,ending,timers"),
 	foundByModel("next-group-replaces-an-effect", "internal/state/rsm/life.go",
-		"s.Effects.Detach()", "_ = s.Effects.Len()", "Grouptest", "keys,ending,effects"),
+		"lifecycle.EndObject(&s.Effects, s.Rules)", "_ = s.Effects.Len()", "Grouptest", "keys,ending,effects"),
 	foundByModel("next-group-has-the-old-state", "internal/state/rsm/life.go",
 		"s.Object = next", "_ = next", "Grouptest", "keys,ending"),
 	foundByModel("watcher-misses-the-end-of-a-group-that-lingers", "internal/state/rsm/outbox.go",

@@ -19,5 +19,5 @@ var creationMutants = []Mutant{
 // finishMutants are bugs of effects that end with a command.
 var finishMutants = []Mutant{
 	foundByModel("effect-finishes-in-the-next-object", "internal/state/rsm/schedule/serve.go",
-		"effect.Position() <= s.Effects.Detached {", "false {", "Grouptest", "finishes,effects,ending,keys"),
+		"!s.Effects.IsAttached(effect) {", "false {", "Grouptest", "finishes,effects,ending,keys"),
 }

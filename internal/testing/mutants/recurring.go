@@ -50,7 +50,7 @@ var recurringMutants = []Mutant{
 	},
 	{
 		Name: "effect-gives-up-into-the-next-group", Hazard: 60, File: "internal/state/rsm/schedule/serve.go", Level: ByTest,
-		Old: "effect.Position() <= s.Effects.Detached", New: "effect.Position() < s.Effects.Detached",
+		Old: "!s.Effects.IsAttached(effect)", New: "!s.Effects.IsAttached(effect) && effect.Key == \"-\"",
 		Why: notSimulated, CaughtBy: "./group/grouptest -run ^TestAnEffectGivesUp",
 	},
 	{

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -81,7 +82,10 @@ func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
 	if r == nil || ctx.Err() != nil { // it may have given up only because the node stops leading
 		return err
 	}
-	if failure := ld.giveUp(ctx, e, r); failure != nil {
+	switch failure := ld.giveUp(ctx, e, r); {
+	case errors.Is(failure, group.ErrCommandTooLarge):
+		return effects.TooLarge(failure.Error())
+	case failure != nil:
 		return fmt.Errorf("%v: %w", err, failure)
 	}
 	return nil

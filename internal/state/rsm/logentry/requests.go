@@ -26,6 +26,7 @@ import (
 //	        | requestRecur operation key time tries command period phase
 //	        | requestReplaceArgument number argument, of a pending effect. An empty one removes it
 //	        | requestFailure operation key time tries command period [phase] count since error final
+//	        | requestBecome object, only with feature.Identities: a rewind gives the name to another of its objects
 const (
 	requestSchedule = iota
 	requestCancelTimer
@@ -40,6 +41,7 @@ const (
 	requestRecur
 	requestReplaceArgument
 	requestFailure // needs feature.FailedTimers
+	requestBecome
 )
 
 // Requests are the encoded requests of one result.
@@ -73,6 +75,8 @@ func (r *Requests) ReplaceArgument(number uint64, arg []byte) {
 	*r = binfmt.AppendBytes(binfmt.AppendNumbers(*r, requestReplaceArgument, number), arg)
 }
 
+func (r *Requests) Become(object uint64) { *r = binfmt.AppendNumbers(*r, requestBecome, object) }
+
 func (r *Requests) PutRecord(key string, value []byte) {
 	if value == nil {
 		*r = binfmt.AppendStrings(append(*r, requestDelete), key)
@@ -97,6 +101,7 @@ type Target interface {
 	ledger.Sink
 	SetTimer(*timers.Timer) error
 	ReplaceArgument(number uint64, arg []byte) error
+	Become(object uint64)
 	Enqueue(*outbox.Message)
 	MoveCut(number uint64)
 	CommitRows(changes []byte) error
@@ -140,6 +145,8 @@ func CarryOut(requests []byte, to Target) (err error) {
 			err = to.CommitRows(r.Next())
 		case requestReplaceArgument:
 			err = to.ReplaceArgument(r.Uvarint(), r.Bytes())
+		case requestBecome:
+			to.Become(r.Uvarint())
 		default:
 			r.Failed = true
 		}
@@ -181,6 +188,7 @@ func (*onlyRows) CancelTimer(_, _ string)              {}
 func (*onlyRows) Do(_, _ string, _ []byte) error       { return nil }
 func (*onlyRows) CancelEffect(_, _ string)             {}
 func (*onlyRows) ReplaceArgument(uint64, []byte) error { return nil }
+func (*onlyRows) Become(uint64)                        {}
 func (*onlyRows) PutRecord(string, []byte)             {}
 func (*onlyRows) Enqueue(*outbox.Message)              {}
 func (o *onlyRows) End()                               { o.ends = true }

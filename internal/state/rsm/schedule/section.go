@@ -14,25 +14,22 @@ import (
 // A group's pending timers and effects in a snapshot. All numbers are varints, and each string has its length before it. The parts in
 // brackets are in version 2, which comes with feature.TaggedSnapshots. Version 3 comes with feature.HeldTimers: it has held and detached, and counts refusals in tries.
 // Version 4 replaces it under the same rules, and adds period, phase and since. Only a timer with a period has a phase.
-// Version 5 adds failed timers and failure. Only a group with a failure writes it, which needs feature.FailedTimers.
+// Version 5 comes with feature.FailedTimers and feature.Identities. It adds failed timers, failure and object.
 //
 //	version   1 to 5
 //	[count    operations whose timers are held]
 //	count     timers: time, operation, key, command, [tries], held, period, phase, failure
 //	last      position of the newest effect
-//	detached  see timers.Effects
-//	count     pending effects, the oldest first: group, number, action, key, argument, [position, index], since
+//	object    see timers.Effects. Before version 5, the effects up to this position are detached
+//	count     pending effects, the oldest first: group, number, action, key, argument, [position, index], since, object
 const pendingVersion = 5
 
 // AppendPending appends the pending timers and effects to dst.
 func AppendPending(dst []byte, all *timers.Timers, effects *timers.Effects, rules uint8) []byte {
 	long := feature.TaggedSnapshots.In(rules)
 	version := 1 + binfmt.ByteOf(long) + 2*binfmt.ByteOf(feature.HeldTimers.In(rules))
-	for t := range all.Stored() {
-		if t.Failure != nil {
-			version = 5
-			break
-		}
+	if feature.Identities.In(rules) {
+		version = 5
 	}
 	if dst = append(dst, version); long {
 		dst = binfmt.AppendStrings(binary.AppendUvarint(dst, uint64(len(all.Held()))), all.Held()...)
@@ -51,7 +48,7 @@ func AppendPending(dst []byte, all *timers.Timers, effects *timers.Effects, rule
 		}
 	}
 	if dst = binary.AppendUvarint(dst, effects.Last); version > 2 {
-		dst = binary.AppendUvarint(dst, effects.Detached)
+		dst = binary.AppendUvarint(dst, effects.Object)
 	}
 	dst = binary.AppendUvarint(dst, uint64(effects.Len()))
 	for _, e := range effects.Ordered() {
@@ -62,6 +59,9 @@ func AppendPending(dst []byte, all *timers.Timers, effects *timers.Effects, rule
 		}
 		if version > 3 {
 			dst = binary.AppendVarint(dst, e.Since)
+		}
+		if version > 4 {
+			dst = binary.AppendUvarint(dst, e.Object)
 		}
 	}
 	return dst
@@ -95,8 +95,8 @@ func ReadPending(b []byte) (set timers.Timers, effects timers.Effects, err error
 		r.Failed = r.Failed || set.Set(t) != nil
 	}
 	if effects.Last = r.Uvarint(); b[0] > 2 {
-		effects.Detached = r.Uvarint()
-		r.Failed = r.Failed || effects.Detached > effects.Last
+		effects.Object = r.Uvarint()
+		r.Failed = r.Failed || effects.Object > effects.Last
 	}
 	for n, last := r.Uvarint(), effects.Last; n > 0 && !r.Failed; n-- {
 		e := &timers.Effect{Group: ident.GroupID(r.Uvarint()), Number: r.Uvarint(), Action: r.Text(), Key: r.Text(), Arg: r.Bytes()}
@@ -105,6 +105,14 @@ func ReadPending(b []byte) (set timers.Timers, effects timers.Effects, err error
 		}
 		if b[0] > 3 {
 			e.Since = r.Varint()
+		}
+		switch {
+		case b[0] > 4:
+			e.Object = r.Uvarint()
+		case e.Position() > effects.Object:
+			e.Object = effects.Object
+		default:
+			e.Object = timers.NoObject
 		}
 		_, err := effects.Add(e)
 		r.Failed = r.Failed || err != nil || effects.Last != last
@@ -133,15 +141,21 @@ func AppendChecksum(b []byte, all *timers.Timers, effects *timers.Effects) []byt
 
 // JoinEffects returns the effects of a group that has ended, followed by those of the next one.
 func JoinEffects(old, next *timers.Effects) (timers.Effects, error) {
-	all := old.Clone()
-	all.Detach()
-	all.Detached, all.Last = old.Last+next.Detached, old.Last+next.Last
+	all := timers.Effects{Object: old.Last + next.Object, Last: old.Last + next.Last}
+	for _, e := range old.Ordered() {
+		left := *e
+		left.Object = timers.NoObject
+		_, _ = all.Add(&left) // they had room
+	}
 	for _, e := range next.Ordered() {
 		if all.Get(e.Number) != nil {
 			continue
 		}
 		moved := *e
-		moved.Order = old.Last + e.Position()
+		moved.Order, moved.Object = old.Last+e.Position(), timers.NoObject
+		if next.IsAttached(e) {
+			moved.Object = all.Object
+		}
 		if _, err := all.Add(&moved); err != nil {
 			return all, err
 		}

@@ -35,7 +35,7 @@ func (s *Server) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, 
 // giveUp removes the effect first, since the command may start another with the same key. It returns the error of the command.
 func (s *Server) giveUp(c *stage.Context, r protocol.GiveUp) error {
 	effect, command := s.Effects.Get(r.Effect), stage.Command{Body: r.Command}
-	if effect == nil || effect.Position() <= s.Effects.Detached {
+	if effect == nil || !s.Effects.IsAttached(effect) {
 		return nil
 	}
 	if !c.IsObject {

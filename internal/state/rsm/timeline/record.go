@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
@@ -102,6 +103,9 @@ func (h *recorder) record(run *protocol.Run, answer int, ends bool) {
 		h.Floor = max(h.Floor, h.at)
 	}
 	if ends && (!h.Empty() || h.Since != 0) {
+		if h.draft.Has(feature.Identities) {
+			lifecycle.NoteFormer(&h.Writer.Record, s.Effects.Object, h.at)
+		}
 		h.Ended, h.Burying = h.at, len(h.remains()) > 0
 	}
 	h.versions = all

@@ -6,9 +6,11 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
@@ -16,7 +18,7 @@ import (
 // stepRewind goes on until the entry is large enough. A step that fails leaves only its Failure.
 func (h *recorder) stepRewind() {
 	before := h.draft.LastingMark()
-	r := *h.Rewind
+	r, former := *h.Rewind, h.Former
 	h.at, h.label = r.At, history.Label{Operation: operationRewind, Token: r.By}
 	h.draft.State.AnnounceUpkeep(h.draft.State.Build)
 	past := h.Before(h.rows, history.After(r.To))
@@ -36,6 +38,9 @@ func (h *recorder) stepRewind() {
 				err = h.draft.ReindexState(data, true)
 			}
 			if err == nil {
+				err = h.rewindIdentity(&r, len(data) > 0)
+			}
+			if err == nil {
 				h.draft.SetUndecoded(data)
 			}
 		}
@@ -45,12 +50,29 @@ func (h *recorder) stepRewind() {
 	}
 	if r.Failure, err = "", cmp.Or(err, past.Err()); err != nil {
 		h.draft.RollBack(before)
+		h.Former = former
 		h.Rewind.Failure, h.draft.RewindFailure = fmt.Sprintf("%.1000s", err), err
 		return
 	}
 	if *h.Rewind = r; r.Orphan && !r.Pending() {
 		h.releaseRewind(r.Number)
 	}
+}
+
+// rewindIdentity gives the name to the object that had it at the rewind's time, or to a new one if none existed.
+func (h *recorder) rewindIdentity(r *history.Rewind, existed bool) error {
+	if !h.draft.Has(feature.Identities) {
+		return nil
+	}
+	effects := h.draft.State.Effects
+	change := tables.Succession{From: effects.Object, Emptied: !existed, KeepUntil: r.At + int64(h.Policy.Keep)}
+	change.To = lifecycle.ObjectAfterRewind(&h.Writer.Record, effects, r.To, existed, len(h.draft.Data()) > 0)
+	if change.To == change.From {
+		return nil
+	}
+	lifecycle.NoteFormer(&h.Writer.Record, change.From, r.At)
+	h.draft.Become(change.To)
+	return h.draft.Writing().Begin(nil).HandOverStreams(change)
 }
 
 func (h *recorder) rewindRows(r *history.Rewind, past *history.Past) (more bool, err error) {

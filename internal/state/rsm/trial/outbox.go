@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
@@ -92,7 +93,7 @@ func (t *Trial) CancelTimer(operation, key string) {
 func (t *Trial) Do(action, key string, arg []byte) error {
 	effects := t.State.Effects
 	last := effects.Last
-	added := &timers.Effect{Number: last + 1, Action: action, Key: key, Arg: arg}
+	added := &timers.Effect{Number: last + 1, Action: action, Key: key, Arg: arg, Object: effects.Object}
 	old, err := effects.Add(added)
 	if err != nil {
 		t.noRoom = group.ErrTooManyPending
@@ -116,6 +117,15 @@ func (t *Trial) CancelEffect(action, key string) {
 		t.requests.CancelEffect(action, key)
 		t.undo = append(t.undo, func() { _, _ = effects.Add(old) })
 	}
+}
+
+// Become gives the name to another of its objects. The effects that maintain global indexes stay with the name.
+func (t *Trial) Become(object uint64) {
+	effects := t.State.Effects
+	before := effects.Clone()
+	effects.Become(object, globalindex.Reserved)
+	t.requests.Become(object)
+	t.undo = append(t.undo, func() { *effects = before })
 }
 
 func (t *Trial) End() {

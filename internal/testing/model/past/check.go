@@ -28,8 +28,7 @@ func (g *reading) shows(v *version) bool {
 	case g.scanned:
 		return true
 	}
-	// An object that a rewind has emptied keeps its streams, and counts as absent in the past.
-	sameLog := slices.Equal(got.Log, want.Log) || g.at != 0 && v.blank() && len(got.Log) == 0
+	sameLog := slices.Equal(got.Log, want.Log)
 	if got.Plain {
 		return sameLog
 	}

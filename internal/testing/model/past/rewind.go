@@ -222,7 +222,7 @@ func (r *runner) rewound(w *rewinding, canceled bool) {
 	real, undone := w.real, make(map[*call]bool)
 	for _, o := range w.selected {
 		got, target := r.present(o), w.targets[o]
-		news := r.news(o, got.Log)
+		news := r.newsAround(w, o, got, canceled)
 		// The state shows how many commands came after the rewind.
 		later, kept := strings.CutPrefix(got.Trail, target.Trail)
 		split := len(news) - len(later)/len(markOf(0))

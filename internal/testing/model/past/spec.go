@@ -37,6 +37,15 @@ type contents struct {
 	notes     map[int]int // the rows of the side table
 	forms     form        // in which they may be stored
 	life      life
+	// identity tells the objects of a name apart. It is 0 while there is none.
+	identity int
+	left     leftLog
+}
+
+// A leftLog is the stream of the last object from which a rewind has taken the name.
+type leftLog struct {
+	of  int
+	log []entry
 }
 
 // A life says whether an object has ended, which only the dry run of a rewind shows.
@@ -160,19 +169,29 @@ func (o *object) last() *version { return o.versions[len(o.versions)-1] }
 
 // add appends a version. The clocks have been wrong by at most skew.
 func (o *object) add(c contents, cause string, real span, skew time.Duration) place {
+	if c.identity == 0 && !c.blank() {
+		c.identity = len(o.versions)
+	}
 	timed := span{real.from - int64(skew), real.to + int64(skew)}
 	delta := len(o.versions) > 0 && updatesWideRow(o.last().rows, c.rows)
 	o.versions = append(o.versions, &version{contents: c, shown: c.picture(), cause: cause, delta: delta, real: real, timed: timed})
 	return place{o, len(o.versions) - 1}
 }
 
-// rewound returns the contents after a rewind from the last of some versions to the first. Streams do not go back, and a timer that has fired since
-// stays as it is. The clocks show a time within during.
+// rewound returns the contents after a rewind from the last of some versions to the first. Streams do not go back, but
+// stay with their object. A timer that has fired since stays as it is. The clocks show a time within during.
 func rewound(since []*version, fireTimers bool, during span) contents {
 	c, now := since[0].contents, since[len(since)-1]
 	c.log, c.timers, c.recurring = now.log, maps.Clone(c.timers), rewoundRecurring(since, fireTimers, during)
 	if c.blank() {
 		c.life = now.life
+	}
+	switch c.left = now.left; {
+	case c.identity == now.identity:
+	case len(now.log) > 0:
+		c.log, c.left = nil, leftLog{now.identity, now.log}
+	case c.identity == now.left.of:
+		c.log, c.left = now.left.log, leftLog{}
 	}
 	for _, v := range since[1:] {
 		if _, pending := now.timers[v.fired]; !pending && !fireTimers {

@@ -213,7 +213,7 @@ func (r *runner) follow(o *object, log []entry) {
 // news returns the entries that the model lacks. If the stream has begun anew, the object must have been unused.
 func (r *runner) news(o *object, log []entry) []entry {
 	known := o.last().log
-	if len(log) >= len(known) && slices.Equal(log[:len(known)], known) {
+	if startsWith(log, known) {
 		return log[len(known):]
 	}
 	if r.mayHaveExpired() {
