@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
@@ -172,13 +174,19 @@ func (e *CallError) Error() string {
 	}
 	if e.Err != nil {
 		cause := e.Err.Error()
-		if inner, ok := errors.AsType[*CallError](e.Err); ok && e.advice() != "" { // such as the creation of the object
-			cause = strings.Replace(cause, inner.advice(), "", 1)
+		if e.advice() != "" {
+			cause = innerAdvice().ReplaceAllString(cause, "")
 		}
 		b.WriteString(": " + cause)
 	}
 	return b.String() + e.advice()
 }
+
+// innerAdvice matches the advice of a call that was made for this one, such as the creation of its object. That is
+// about another command, and a client gets it only as text.
+var innerAdvice = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(` \((not proposed: safe to send again|outcome unknown: [^()]*)\)`)
+})
 
 // advice returns the end of the error's text, which says whether to send the call again.
 func (e *CallError) advice() string {

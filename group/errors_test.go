@@ -117,3 +117,11 @@ func TestCommandIDText(t *testing.T) {
 		}
 	}
 }
+
+func TestAnErrorHasOnlyTheAdviceOfItsOwnCall(t *testing.T) {
+	creation := &CallError{Op: "command", Group: "catalog", CommandID: CommandID{1, 1}, Err: context.DeadlineExceeded}
+	text := (&CallError{Op: "command", Group: "ann", Outcome: NotProposed, Err: errors.New(creation.Error())}).Error()
+	if strings.Contains(text, "command id") || !strings.HasSuffix(text, "exceeded (not proposed: safe to send again)") {
+		t.Error(text)
+	}
+}
