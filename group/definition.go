@@ -41,6 +41,7 @@ type definition struct {
 	behavior        int           // see Behavior
 	keyTime         time.Duration // see KeepKeys
 	maxKeys         int           // see KeepKeys
+	keyQuotas       int           // commands with limits of their own
 	leaseDrift      time.Duration // see LeaseDrift
 
 	operations map[string]*operation

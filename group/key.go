@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -27,6 +28,7 @@ const mostKeys = 1_000_000
 // KeepKeys sets for how long each group of the type keeps a key, see [WithKey], and how many it keeps at most. The defaults are 24 hours and
 // 100 000, and 0 chooses them. A group that has as many, or 64 MiB of answers, refuses new keys and forgets none early. Each key needs about
 // 300 bytes and its answer, in memory while the group is loaded. A changed time holds for new keys.
+// [Operation.KeepKeys] gives one command limits of its own.
 //
 // Call it in package variables. It panics for more than 10 years or a million keys. It returns d.
 func (d *Definition[S]) KeepKeys(keep time.Duration, most int) *Definition[S] {
@@ -35,11 +37,61 @@ func (d *Definition[S]) KeepKeys(keep time.Duration, most int) *Definition[S] {
 }
 
 func (d *definition) keepKeys(keep time.Duration, most int) {
+	d.checkKeyLimits(keep, most)
+	d.keyTime, d.maxKeys = keep, most
+}
+
+func (d *definition) checkKeyLimits(keep time.Duration, most int) {
 	d.mustBeOpen()
 	if keep < 0 || keep > maxRemoveAfter || most < 0 || most > mostKeys {
 		panic(fmt.Sprintf("group: type %q: KeepKeys(%v, %d): give at most 10 years and %d keys", d.name, keep, most, mostKeys))
 	}
-	d.keyTime, d.maxKeys = keep, most
+}
+
+// KeepKeys gives this command its own limits for idempotency keys, so that its calls cannot use up the keys of others.
+//
+//	var meter = group.Command(customers, "meter", addUsage).KeepKeys(10*time.Minute, 0)
+//
+// Each object keeps a key of this command for the time keep, and at most most of them. 0 chooses 24 hours or 100,000.
+// These keys do not count toward [Definition.KeepKeys], but still belong to the whole object: using one for another
+// command fails with [ErrKeyReused]. The commands with their own limits divide another 64 MiB for answers equally. The
+// key of a transaction always counts for the type.
+//
+// Call it where the command is defined. It returns o. It panics for a query, if the type was not made by
+// [DefineObject], or for more than 10 years or a million keys. Until an upgrade from release 7 is complete, the limits
+// of the type apply.
+func (o *Operation[S, A, R]) KeepKeys(keep time.Duration, most int) *Operation[S, A, R] {
+	o.core.keepKeys(keep, most)
+	return o
+}
+
+// KeepKeys is [Operation.KeepKeys] without an argument.
+func (o *Operation0[S, R]) KeepKeys(keep time.Duration, most int) *Operation0[S, R] {
+	o.core.keepKeys(keep, most)
+	return o
+}
+
+func (o *operation) keepKeys(keep time.Duration, most int) {
+	d := o.definition
+	d.checkKeyLimits(keep, most)
+	if o.info.Query || !d.object {
+		panic(fmt.Sprintf("group: %q of type %q: only the commands of objects have their own keys", o.info.Name, d.name))
+	}
+	if o.keys.Keys == 0 {
+		d.keyQuotas++
+	}
+	o.keys = typedef.KeyQuota{Time: cmp.Or(keep, typedef.DefaultKeyTime), Keys: cmp.Or(most, typedef.DefaultMaxKeys)}
+}
+
+func (d *definition) KeysOf(operation string) (q typedef.KeyQuota) {
+	if d.keyQuotas == 0 {
+		return q
+	}
+	if o := d.operations[operation]; o != nil && o.keys.Keys != 0 {
+		q = o.keys
+		q.Shares = d.keyQuotas
+	}
+	return q
 }
 
 func (d *definition) Keys() (time.Duration, int) { return d.keyTime, d.maxKeys }

@@ -36,6 +36,7 @@ type operation struct {
 	bit              uint64 // see stateMachine.ran
 	frees            bool   // see FreesSpace
 	creation         creation
+	keys             typedef.KeyQuota    // see KeepKeys
 	replies          func() *codec.Codec // see replyCodec
 }
 

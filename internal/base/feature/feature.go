@@ -164,4 +164,6 @@ const (
 	FailedTimers Feature = Release8
 	// Effects and streams belong to one object of their name, and follow it through rewinds.
 	Identities Feature = Release8
+	// A command can count its idempotency keys apart from those of other calls.
+	KeyQuotas Feature = Release8
 )

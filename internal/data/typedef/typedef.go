@@ -39,6 +39,8 @@ type Definition interface {
 	Fields() []string
 	// Keys returns for how long a group keeps the keys of callers, and how many. Each is 0 for the default.
 	Keys() (keep time.Duration, most int)
+	// KeysOf returns the limits of a command that has its own, and otherwise the zero value.
+	KeysOf(operation string) KeyQuota
 	// Tables returns the tables and streams, nil if there are none.
 	Tables() *tables.Schema
 	// EditForm returns an error unless this build has the table and all columns of an edit.
@@ -111,6 +113,14 @@ type Drift struct {
 	Detail string // names the fields, and says what to do
 	// Commands and Queries are the errors with which they are refused, nil if they can run.
 	Commands, Queries error
+}
+
+// A KeyQuota limits the idempotency keys of one command.
+type KeyQuota struct {
+	Time time.Duration
+	Keys int
+	// Shares is the number of the type's commands that have a quota. They divide the room for answers equally.
+	Shares int
 }
 
 // Unreadable is the error of a command that did not run, because this build does not know its operation or cannot decode its argument.

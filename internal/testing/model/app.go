@@ -245,6 +245,9 @@ func define[S, A any](a *App, kind int, t Type, upgraded bool, open func(*S) sta
 	if d.run = group.CommandWithMeta(d.Definition, "run", run); upgraded {
 		d.novel = group.CommandWithMeta(d.Definition, "novel", run)
 	}
+	if t.OwnKeys {
+		d.run.KeepKeys(keepKeys, t.MaxKeys)
+	}
 	if t.Explicit {
 		d.declareCreators(run)
 	}

@@ -24,6 +24,7 @@ type Type struct {
 	RemoveAfter time.Duration
 	MaxGroups   int // 0 for no limit, like MaxKeys
 	MaxKeys     int
+	OwnKeys     bool // the usual command has MaxKeys of its own
 	Hooks       bool // that do nothing
 	Renames     bool // the new build has renamed a field of the state
 	Alone       bool // a group has one member
@@ -288,7 +289,7 @@ func (t Type) String() string {
 	return words(", ", when(t.Machine, "state machine"), when(!t.Machine, "object"), when(t.Added, "added"), when(!t.Added, "on demand"),
 		when(t.RemoveAfter > 0, "RemoveAfter %v", t.RemoveAfter), when(t.MaxGroups > 0, "MaxGroups %d", t.MaxGroups), when(t.MaxKeys > 0, "%d keys", t.MaxKeys),
 		when(t.Hooks, "hooks"), when(t.Renames, "the new build renames a field"), when(t.Alone, "one member"),
-		when(t.Explicit, "explicit creation"), t.Schema.String())
+		when(t.Explicit, "explicit creation"), when(t.OwnKeys, "a command has its own keys"), t.Schema.String())
 }
 
 func (s *Script) String() string {

@@ -73,14 +73,29 @@ func (m *model) function(w *world, c *Call, at time.Duration) Outcome {
 		m.commit(w, n, d.ends[n])
 	}
 	if c.Key != "" {
-		w.groups[n].keep(key{c.Key, caller, outcome, at + keepKeys})
+		w.groups[n].keep(key{c.Key, caller, outcome, at + keepKeys, false})
 	}
 	return outcome
 }
 
 func (m *model) lacksRoomForKey(w *world, c *Call) bool {
 	o, most := &w.groups[c.first()], m.types[c.first().kind()].MaxKeys
-	return c.Key != "" && o.find(c.Key) == nil && most > 0 && o.ownKeys() >= most
+	used := 0
+	for _, k := range o.keys[:o.ownKeys()] {
+		if k.apart == m.countsApart(c) {
+			used++
+		}
+	}
+	return c.key() != "" && o.find(c.key()) == nil && most > 0 && used >= most
+}
+
+// countsApart reports whether the key of a call counts for the quota of its command, and not for that of the type.
+func (m *model) countsApart(c *Call) bool {
+	if c.Function != nil || c.transaction() || !m.types[c.first().kind()].OwnKeys {
+		return false
+	}
+	s := c.Parts[0].Script
+	return s != nil && s.Needs != newOperation && s.Creator == ""
 }
 
 // A draft is a world with the changes of a function that has not returned yet.

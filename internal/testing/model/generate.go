@@ -74,6 +74,9 @@ func generate(seed uint64, allowed, focus Features) *Case {
 	g.addFinishes(seed, allowed)
 	g.addCreation(seed, allowed)
 	g.addDelays(seed, allowed)
+	for i, t := range g.Types { // without a draw, so that pinned seeds keep their steps
+		g.Types[i].OwnKeys = t.MaxKeys > 0 && !t.Machine && !g.Release5 && seed%3 == 0
+	}
 	return &g.Case
 }
 

@@ -49,6 +49,7 @@ type key struct {
 	key, call string
 	answer    Outcome
 	until     time.Duration
+	apart     bool // it counts for the quota of its command
 }
 
 type message struct {
@@ -195,13 +196,13 @@ func (m *model) serve(w *world, c *Call, at time.Duration) Outcome {
 		return m.function(w, c, at)
 	}
 	n := c.first()
-	o, most := &w.groups[n], m.types[n.kind()].MaxKeys
+	o := &w.groups[n]
 	if k := o.find(c.key()); k != nil && k.call == c.String() {
 		return k.answer
 	} else if k != nil {
 		return keyReused
 	}
-	if c.key() != "" && !c.edits() && most > 0 && o.ownKeys() >= most {
+	if !c.edits() && m.lacksRoomForKey(w, c) {
 		return tooManyKeys
 	}
 	carryOut := m.single
@@ -210,9 +211,9 @@ func (m *model) serve(w *world, c *Call, at time.Duration) Outcome {
 	}
 	outcome, answer := carryOut(w, c, at)
 	if answer && c.key() != "" && c.edits() {
-		o.keys = append(o.keys, key{c.key(), c.String(), outcome, at + 24*time.Hour})
+		o.keys = append(o.keys, key{c.key(), c.String(), outcome, at + 24*time.Hour, false})
 	} else if answer && c.key() != "" {
-		o.keep(key{c.key(), c.String(), outcome, at + keepKeys})
+		o.keep(key{c.key(), c.String(), outcome, at + keepKeys, m.countsApart(c)})
 	}
 	return outcome
 }

@@ -26,23 +26,52 @@ const (
 	BriefTime = 10 * time.Minute
 )
 
-// lookUp returns the first answer to the key of a request. If there is none, it returns an error unless the group has room for one.
-func lookUp(c *stage.Context, key protocol.Key, fingerprint protocol.ID) (answer []byte, err error) {
+// A quota is the room for some idempotency keys, and how long each stays.
+type quota struct {
+	ledger.Quota
+	room ledger.Usage
+	time time.Duration
+}
+
+func sharedQuota(c *stage.Context) quota {
+	return quota{ledger.SharedQuota, ledger.Usage{Keys: c.Terms.MaxKeys, Bytes: maxKeyBytes}, c.Terms.KeyTime}
+}
+
+// quotaOf returns that of a command's key. Only the leader of an object asks its build, so builds may differ in it.
+func quotaOf(c *stage.Context, r *protocol.Command) quota {
+	q := sharedQuota(c)
+	q.time = keyTime(c, r.Key)
+	if !r.Key.Brief && c.IsObject && c.Definition != nil && feature.KeyQuotas.In(c.Rules) {
+		operation := typedef.Operation(r.Body)
+		if own := c.Definition.KeysOf(operation); own.Keys != 0 {
+			q = quota{ledger.QuotaFor(operation), ledger.Usage{Keys: own.Keys, Bytes: maxKeyBytes / own.Shares}, own.Time}
+		}
+	}
+	return q
+}
+
+// lookUp returns the first answer to the key of a request. If there is none, it returns an error unless the quota has
+// room for one.
+func lookUp(c *stage.Context, key protocol.Key, fingerprint protocol.ID, q quota) (answer []byte, err error) {
 	if first := c.Recall(ledger.KeyFor(ledger.RecordKey, key.ID), c.Now); first != nil {
-		if first.Fingerprint() != fingerprint {
+		if !first.IsOf(fingerprint) {
 			return nil, group.ErrKeyReused
 		}
 		return first.Answer(), nil
 	}
 	for range 1000 { // an entry has a limit
-		if c.Count(ledger.RecordKey) < c.Terms.MaxKeys && c.Bytes(ledger.RecordKey) < maxKeyBytes {
+		if used := c.Keys(q.Quota); used.Keys < q.room.Keys && used.Bytes < q.room.Bytes {
 			return nil, nil
 		}
 		if !c.Expire(ledger.RecordKey, 1) {
 			break
 		}
 	}
-	return nil, fmt.Errorf("it has %d keys with %d bytes: %w", c.Count(ledger.RecordKey), c.Bytes(ledger.RecordKey), group.ErrTooManyKeys)
+	used, whose := c.Keys(q.Quota), "it"
+	if q.Quota != ledger.SharedQuota {
+		whose = "this command"
+	}
+	return nil, fmt.Errorf("%s has %d keys with %d bytes: %w", whose, used.Keys, used.Bytes, group.ErrTooManyKeys)
 }
 
 func keyTime(c *stage.Context, key protocol.Key) time.Duration {
@@ -77,9 +106,10 @@ func (Server) Serve(c *stage.Context, request *protocol.Request) (a protocol.Ans
 func command(c *stage.Context, r *protocol.Command) ([]byte, error) {
 	run := stage.Command{Body: r.Body, Token: r.Token}
 	keyed, fingerprint := r.Key.ID != protocol.ID{}, protocol.ID{}
+	var q quota
 	if keyed {
-		fingerprint, run.Room = fingerprintOf(r), MaxKeptResult
-		if first, err := lookUp(c, r.Key, fingerprint); err != nil || first != nil {
+		fingerprint, q, run.Room = fingerprintOf(r), quotaOf(c, r), MaxKeptResult
+		if first, err := lookUp(c, r.Key, fingerprint, q); err != nil || first != nil {
 			return first, err
 		}
 	} else if c.Definition != nil && string(r.Body) == typedef.Discard {
@@ -97,7 +127,7 @@ func command(c *stage.Context, r *protocol.Command) ([]byte, error) {
 	}
 	answer := protocol.EncodeAnswer(result, err, int(c.Rules))
 	if keyed && key == errortable.Stored {
-		c.Remember(ledger.KeyFor(ledger.RecordKey, r.Key.ID), keyTime(c, r.Key), fingerprint, answer)
+		c.Remember(ledger.KeyFor(ledger.RecordKey, r.Key.ID), q.time, q.Mark(fingerprint), answer)
 	}
 	return answer, nil
 }

@@ -88,7 +88,7 @@ func (k *Claim) Take(c *stage.Context, key protocol.Key, hash protocol.ID) (firs
 		k.Key = append(k.Key, 1)
 		return lookUpBrief(c, key, fingerprint)
 	}
-	return lookUp(c, key, fingerprint)
+	return lookUp(c, key, fingerprint, sharedQuota(c))
 }
 
 // Taken reports whether the transaction has a key.

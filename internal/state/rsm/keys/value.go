@@ -38,7 +38,7 @@ func Reserve(c *stage.Context, step *typedef.Step) (v Value, known bool, err err
 	if len(step.Value) > MaxKeptResult {
 		return v, false, fmt.Errorf("its value has %d bytes, and a key allows %d: %w", len(step.Value), MaxKeptResult, group.ErrStateTooLarge)
 	}
-	first, err := lookUp(c, k, valueFingerprint)
+	first, err := lookUp(c, k, valueFingerprint, sharedQuota(c))
 	return Value{k.ID, c.Terms.KeyTime, step.Value}, first != nil, err
 }
 

@@ -75,13 +75,14 @@ func (l *Ledger) Empty() bool {
 
 type contents struct {
 	tallies [recordKinds]struct{ count, bytes int }
-	brief   int        // how many of the bytes of RecordOutcome are those of brief keys
-	lock    []byte     // the one of RecordLock
-	dormant bool       // CounterDormant, which is read after each entry
-	frozen  bool       // CounterFrozen, likewise
-	life    uint64     // CounterLife, likewise
-	answers [2]answers // of RecordKey and RecordOutcome
-	records any        // of the other kinds, nil before the first one; see recordsOf
+	brief   int             // how many of the bytes of RecordOutcome are those of brief keys
+	quotas  map[Quota]Usage // of the commands that have their own
+	lock    []byte          // the one of RecordLock
+	dormant bool            // CounterDormant, which is read after each entry
+	frozen  bool            // CounterFrozen, likewise
+	life    uint64          // CounterLife, likewise
+	answers [2]answers      // of RecordKey and RecordOutcome
+	records any             // of the other kinds, nil before the first one; see recordsOf
 }
 
 // recordsOf returns the tree of a ledger that has one. If a field or a method named its type, every package that can
@@ -118,6 +119,8 @@ func (l *Ledger) Put(key string, value []byte) []byte {
 	case IsAnswer(key[0]):
 		old.value = l.answersOf(key[0]).put(idIn(key), value)
 		l.brief += briefBytes(key, value) - briefBytes(key, old.value)
+		l.countKey(key, value, 1)
+		l.countKey(key, old.value, -1)
 	case key[0] == RecordLock:
 		old.value, l.lock = l.lock, value
 	case value != nil:
@@ -204,12 +207,12 @@ func (l *Ledger) Scan(prefix, from string) iter.Seq2[string, []byte] {
 	}
 }
 
-// Counts says how many records of some kinds a ledger has.
+// Counts says how many records of some kinds a ledger has. Keys are those of the SharedQuota.
 type Counts struct{ Keys, Messages, Decisions int }
 
 // Counts returns those of the group.
 func (l *Ledger) Counts() Counts {
-	return Counts{Keys: l.Count(RecordKey), Messages: l.Count(RecordMessage), Decisions: l.Count(RecordDecision)}
+	return Counts{l.Keys(SharedQuota).Keys, l.Count(RecordMessage), l.Count(RecordDecision)}
 }
 
 // Footprint returns about how many bytes of memory the records need.

@@ -38,7 +38,7 @@ func (s series) takes(it *protocol.Item, head protocol.Head, l *ledger.Ledger) b
 	}
 	// The keys of the series are not in the ledger yet, so it must not have one twice, or more than there is room for.
 	key := r.DirectPrepare().Key
-	if key.ID != (protocol.ID{}) && !key.Brief && l.Count(ledger.RecordKey)+len(s) >= terms.MaxKeys {
+	if key.ID != (protocol.ID{}) && !key.Brief && l.Keys(ledger.SharedQuota).Keys+len(s) >= terms.MaxKeys {
 		return false
 	}
 	return !slices.ContainsFunc(s, func(earlier Lock) bool {
