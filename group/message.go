@@ -37,8 +37,9 @@ func (o *Operation0[S, R]) Send(meta Meta, to string) error {
 }
 
 // Ask is [Operation.Send] with a reply: the receiver's result or error comes back exactly once, as a message to the command reply. That must belong
-// to the type of the command that runs now. It goes to the name of the group that asked, and is dropped if no group has that by then. A result has at most 256 KiB.
-// For a larger one, an object does not apply the command, and a state machine replies with [ErrResultLost].
+// to the type of the command that runs now. The reply is dropped if the group that asked has ended or was removed, even
+// if another group has its name. A result has at most 256 KiB. For a larger one, an object does not apply the command,
+// and a state machine replies with [ErrResultLost].
 func Ask[S, A, R, Own, Dropped any](meta Meta, o *Operation[S, A, R], to string, arg A, reply *Operation[Own, Reply[A, R], Dropped]) error {
 	return o.core.ask(&meta, to, &arg, reply.core)
 }

@@ -55,6 +55,7 @@ type Message struct {
 	Command  []byte
 	Reply    string // the operation of the sender that gets the result, if any
 	IsReply  bool
+	Asker    uint64 // the tag of the object that gets the reply, or 0. Package messages sets it
 }
 
 // A Lent outbox must not be used once it is Returned.

@@ -96,7 +96,8 @@ func Deliver(ctx context.Context, p Poster, from Address, pair messages.Pair, me
 			break
 		}
 		r := protocol.Deliver{
-			Stream: pair.ID, Stamp: pair.Stamp, Number: m.Number, IsReply: m.IsReply, Sender: from.Name, Command: m.Command,
+			Stream: pair.ID, Stamp: pair.Stamp, Number: m.Number, IsReply: m.IsReply, Asker: m.Asker,
+			Sender: from.Name, Command: m.Command,
 		}
 		if i > 0 {
 			r.Previous = messages[i-1].Number

@@ -163,7 +163,10 @@ func (*command) CommitRows([]byte) error { return logentry.ErrBadBatch }
 // ledger returns a writer for this position in the log.
 func (c *command) ledger() ledger.Writer {
 	s := c.state
-	return ledger.Writer{Ledger: &s.Ledger, To: c, Name: s.Name, Group: s.Group, Index: c.index, Item: c.out.Item, Now: s.Time, Rules: s.Rules}
+	return ledger.Writer{
+		Ledger: &s.Ledger, To: c, Name: s.Name, Group: s.Group, Object: s.Effects.Object,
+		Index: c.index, Item: c.out.Item, Now: s.Time, Rules: s.Rules,
+	}
 }
 
 // Send implements outbox.Sender.

@@ -61,6 +61,11 @@ func (m *model) mayBeEmpty(w *world, n Name) bool {
 		slices.ContainsFunc(w.messages, func(g message) bool { return g.to == n && g.reply == "" }))
 }
 
+// mayMisdeliver reports whether a reply may reach a later group of the name that has asked. Only release 5 allows that.
+func (m *model) mayMisdeliver(w *world, n Name) bool {
+	return m.app.Release5 && (w.groups[n].exists || m.mayBeEmpty(w, n))
+}
+
 // mayBeFull reports whether a new group may be refused before MaxGroups exist. Empty groups count too, and those that have ended do for another minute,
 // or until their effects have succeeded.
 func (m *model) mayBeFull(w *world, n Name) bool {

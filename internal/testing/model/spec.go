@@ -59,6 +59,7 @@ type message struct {
 	reply    string // what it says, if it is a reply
 	needs    Need
 	sent     time.Duration
+	orphan   bool // the group that asked has ended
 }
 
 // An effect is owed until it has succeeded once. It may run again, and after it was canceled, for a short time.
@@ -178,6 +179,11 @@ func (m *model) commit(w *world, n Name, ends bool) {
 	for i := range w.effects {
 		if w.effects[i].name == n {
 			w.effects[i].key = -1
+		}
+	}
+	for i, g := range w.messages {
+		if g.then != 0 && g.from == n || g.reply != "" && g.to == n {
+			w.messages[i].orphan = true
 		}
 	}
 }
@@ -325,9 +331,9 @@ func (m *model) deliveries(w *world) (all []event) {
 		}
 		s, e := m.app.scripts[g.script], event{what: "a message is not delivered", due: g.sent, optional: m.mayWait(w, g.to, g.needs)}
 		e.optional = e.optional || m.mayRefusePuts(g.to, s)
-		if g.reply != "" && !w.groups[g.to].exists { // the group that asked is gone
+		if g.reply != "" && (g.orphan || !w.groups[g.to].exists) { // the group that asked is gone
 			e.optional, e.happen = e.optional || m.mayBeEmpty(w, g.to), func(w *world) { w.messages = slices.Delete(w.messages, i, i+1) }
-			if all = append(all, e); !m.mayBeEmpty(w, g.to) {
+			if all = append(all, e); !m.mayMisdeliver(w, g.to) {
 				continue
 			}
 		}
@@ -343,6 +349,7 @@ func (m *model) deliveries(w *world) (all []event) {
 			}
 			if m.commit(w, g.to, ends); g.then != 0 {
 				reply := message{from: g.to, to: g.from, script: g.then, reply: noteOf(view, failure != ""), sent: g.sent}
+				reply.orphan = g.orphan || ends && g.from == g.to
 				reply.reply += existenceNote(failure == notFound, failure == objectExists)
 				if g.needs == newField { // a reply has the argument
 					reply.needs = newField

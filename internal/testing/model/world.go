@@ -56,7 +56,7 @@ func (w *world) identity() string {
 		}
 	}
 	for _, g := range w.messages {
-		b = b.add(int64(g.from), int64(g.to), int64(g.script), int64(g.sent)).text(g.reply)
+		b = b.add(int64(g.from), int64(g.to), int64(g.script), int64(g.sent)).text(g.reply, g.orphan)
 	}
 	for _, e := range w.effects {
 		b = b.add(int64(e.script), int64(e.key), int64(e.since)).text("", e.canceled)

@@ -39,6 +39,8 @@ var modelMutants = []Mutant{
 		"s.Timers = timers.Timers{} // a command", "_ = timers.Timers{} // a command", "Grouptest", "keys,ending,timers"),
 	foundByModel("next-group-replaces-an-effect", "internal/state/rsm/life.go",
 		"lifecycle.EndObject(&s.Effects, s.Rules)", "_ = s.Effects.Len()", "Grouptest", "keys,ending,effects"),
+	foundByModel("reply-reaches-the-next-group", "internal/state/rsm/messages/asker.go",
+		"baseOf(w) + w.Object", "baseOf(w)", "Grouptest", "asks,ending"),
 	foundByModel("next-group-has-the-old-state", "internal/state/rsm/life.go",
 		"s.Object = next", "_ = next", "Grouptest", "keys,ending"),
 	foundByModel("watcher-misses-the-end-of-a-group-that-lingers", "internal/state/rsm/outbox.go",

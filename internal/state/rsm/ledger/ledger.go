@@ -37,6 +37,7 @@ const (
 	CounterLife     = "\x00l" // see Life, which is one more in a dormant group
 	CounterReported = "\x00r" // see lifecycle.Unreported
 	CounterFrozen   = "\x00f" // see Frozen
+	CounterAsker    = "\x00a" // see package messages. It needs feature.Identities
 	IndexesKey      = "\x00i" // no counter: see package indexing
 	CopyKey         = "\x00c" // no counter: the name of the object of which this one is a copy, until it ends. Both need feature.GlobalIndexes
 	ownerKey        = "\x00o" // no counter: the name under which other groups know this one

@@ -72,12 +72,14 @@ func (l *Ledger) Read(section []byte, name string, another bool) (copied bool, e
 // Join adds the records of a dormant group, but not its life. Where both have one, the dormant group's is the later one.
 func (l *Ledger) Join(old *Ledger) {
 	horizon := max(l.Number(CounterHorizon), old.Number(CounterHorizon))
+	asker := l.Get(CounterAsker)
 	for r := (binfmt.Reader{Rest: old.AppendTo(nil)}); len(r.Rest) > 0; {
 		l.Put(r.Text(), r.Bytes())
 	}
 	for _, counter := range []string{CounterDormant, CounterLife, CounterReported, CounterHorizon, CounterFrozen} {
 		l.Put(counter, nil)
 	}
+	l.Put(CounterAsker, asker)
 	if horizon != 0 {
 		l.Put(CounterHorizon, binfmt.AppendNumbers(nil, horizon))
 	}

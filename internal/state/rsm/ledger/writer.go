@@ -17,13 +17,14 @@ type Sink interface {
 // A Writer changes a ledger at one position in the log. It reads the ledger with all changes so far.
 type Writer struct {
 	*Ledger
-	To    Sink
-	Name  string // of the group
-	Group ident.GroupID
-	Index uint64
-	Item  int
-	Now   int64
-	Rules uint8 // with the rise that the entry may bring
+	To     Sink
+	Name   string // of the group
+	Group  ident.GroupID
+	Object uint64 // the identity of the object that has the name, see package lifecycle
+	Index  uint64
+	Item   int
+	Now    int64
+	Rules  uint8 // with the rise that the entry may bring
 }
 
 // Set sets a record.

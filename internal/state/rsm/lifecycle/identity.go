@@ -14,7 +14,7 @@ import (
 //
 //   - Its timers are canceled. A rewind restores them from the history.
 //   - Its effects still run, but their results are dropped unless it has the name again by then.
-//   - Its messages are still delivered. The reply to an Ask goes to whichever object has the name.
+//   - Its messages are still delivered. The reply to an Ask is dropped unless it has the name again by then.
 //   - Its streams are no longer read. They return with it, unless it has ended or another object has appended to them.
 //   - Its consumers still get all of its items.
 

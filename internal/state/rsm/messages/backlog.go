@@ -77,21 +77,36 @@ func Pairs(l *ledger.Ledger) iter.Seq[Pair] {
 
 // A Message waits in its sender.
 //
-//	message = isReply(1) type reply command(rest)
+//	message = flags(1) [asker] type reply command(rest)
 type Message struct {
 	outbox.Message
 	Number uint64 // about the time at which it was sent, in ns since 1970
 }
 
+// The flags of a message.
+const (
+	isReply  = 1 << iota
+	hasAsker // it needs feature.Identities
+)
+
 // AppendMessage encodes a message without its receiver.
 func AppendMessage(dst []byte, m *outbox.Message) []byte {
-	return append(binfmt.AppendStrings(append(dst, binfmt.ByteOf(m.IsReply)), m.Type, m.Reply), m.Command...)
+	dst = append(dst, isReply*binfmt.ByteOf(m.IsReply)|hasAsker*binfmt.ByteOf(m.Asker != 0))
+	if m.Asker != 0 {
+		dst = binary.AppendUvarint(dst, m.Asker)
+	}
+	return append(binfmt.AppendStrings(dst, m.Type, m.Reply), m.Command...)
 }
 
 // ReadMessage reads what AppendMessage wrote.
 func ReadMessage(to string, b []byte) outbox.Message {
 	in := binfmt.Reader{Rest: b}
-	m := outbox.Message{To: to, IsReply: in.Uvarint() != 0, Type: in.Text(), Reply: in.Text()}
+	flags := in.Uvarint()
+	m := outbox.Message{To: to, IsReply: flags&isReply != 0}
+	if flags&hasAsker != 0 {
+		m.Asker = in.Uvarint()
+	}
+	m.Type, m.Reply = in.Text(), in.Text()
 	m.Command = in.Rest
 	return m
 }
@@ -152,7 +167,7 @@ func Send(w *ledger.Writer, timeline stage.Timeline, m *outbox.Message) error {
 
 // Enqueue adds a message whose room was checked before.
 func Enqueue(w *ledger.Writer, timeline stage.Timeline, m *outbox.Message) {
-	value := AppendMessage(make([]byte, 0, 8+len(m.Type)+len(m.Reply)+len(m.Command)), m)
+	value := AppendMessage(make([]byte, 0, 18+len(m.Type)+len(m.Reply)+len(m.Command)), new(tagged(w, *m)))
 	p, open := pairTo(w.Ledger, m.To)
 	if !open {
 		p.ID, p.Stamp = w.NewID(m.To), uint64(w.Now)

@@ -3,7 +3,6 @@ package messages
 import (
 	"bytes"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -59,14 +58,14 @@ func deliver(c *stage.Context, r *protocol.Deliver) (protocol.Answer, error) {
 		return protocol.Answer{Status: protocol.StatusGap}, nil
 	case last == 0 && c.Count(ledger.RecordSender) >= maxStreams:
 		return protocol.Answer{}, fmt.Errorf("%d groups send to it: %w", maxStreams, group.ErrOverloaded)
-	case r.ReplyTo != "" && (r.Sender == "" || strings.Contains(r.Sender, "\x00") || c.Definition == nil):
+	case r.ReplyTo != "" && (r.Sender == "" || c.Definition == nil):
 		return protocol.Answer{}, protocol.ErrBadRequest
 	case r.ReplyTo != "":
 		if err := roomFor(c.Ledger, r.Sender, 2); err != nil {
 			return protocol.Answer{}, err
 		}
 	}
-	if c.Action != lifecycle.Drop {
+	if c.Action != lifecycle.Drop && !answersAnother(&c.Writer, r) {
 		if err := runMessage(c, r); err != nil {
 			return protocol.Answer{}, err
 		}
@@ -106,7 +105,8 @@ func reply(c *stage.Context, r *protocol.Deliver, result []byte, err error) {
 	}
 	rules := max(c.Rules, feature.Requests.Since())
 	command := c.Definition.Reply(r.ReplyTo, c.Name, bytes.Clone(r.Command), result, err, int(rules))
-	Enqueue(&c.Writer, c.Timeline, &outbox.Message{To: r.Sender, Type: r.SenderType, Command: command, IsReply: true})
+	m := outbox.Message{To: r.Sender, Type: r.SenderType, Command: command, IsReply: true, Asker: r.Asker}
+	Enqueue(&c.Writer, c.Timeline, &m)
 }
 
 // createdFor reports whether a message has had its receiver created. It goes by the clocks, which can only make an empty group stay or end.

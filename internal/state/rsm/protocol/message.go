@@ -1,5 +1,10 @@
 package protocol
 
+import (
+	"encoding/binary"
+	"strings"
+)
+
 // Deliver applies a message in its receiver.
 type Deliver struct {
 	Stream     ID
@@ -10,22 +15,29 @@ type Deliver struct {
 	SenderType string // needed only for a reply
 	ReplyTo    string // the sender's operation that gets the result, if any
 	IsReply    bool   // a reply never begins a group anew
+	Asker      uint64 // as in outbox.Message. It follows the sender's name and a zero byte
 	Command    []byte
 }
 
 // Request packs d for sending.
 func (d Deliver) Request() Request {
+	name := d.Sender
+	if d.Asker != 0 {
+		name = string(binary.AppendUvarint([]byte(name+"\x00"), d.Asker))
+	}
 	return Request{
-		Kind: RequestDeliver, id: d.Stream, stamp: d.Stamp, number: d.Number, previous: d.Previous, name: d.Sender,
+		Kind: RequestDeliver, id: d.Stream, stamp: d.Stamp, number: d.Number, previous: d.Previous, name: name,
 		typ: d.SenderType, reply: d.ReplyTo, brief: d.IsReply, Body: d.Command,
 	}
 }
 
 // Deliver unpacks a RequestDeliver.
 func (r *Request) Deliver() Deliver {
+	sender, tag, _ := strings.Cut(r.name, "\x00")
+	asker, _ := binary.Uvarint([]byte(tag))
 	return Deliver{
-		Stream: r.id, Stamp: r.stamp, Number: r.number, Previous: r.previous, Sender: r.name, SenderType: r.typ,
-		ReplyTo: r.reply, IsReply: r.brief, Command: r.Body,
+		Stream: r.id, Stamp: r.stamp, Number: r.number, Previous: r.previous, Sender: sender, SenderType: r.typ,
+		ReplyTo: r.reply, IsReply: r.brief, Asker: asker, Command: r.Body,
 	}
 }
 

@@ -224,5 +224,8 @@ func (t *Trial) Timeline() stage.Timeline {
 // Ledger returns a writer for the result that is being made.
 func (t *Trial) Ledger() ledger.Writer {
 	s := &t.State
-	return ledger.Writer{Ledger: s.Ledger, To: t, Name: s.Name, Group: s.Group, Index: s.Index + 1, Item: t.item, Now: t.Now, Rules: uint8(t.Meta.Rules)}
+	return ledger.Writer{
+		Ledger: s.Ledger, To: t, Name: s.Name, Group: s.Group, Object: s.Effects.Object,
+		Index: s.Index + 1, Item: t.item, Now: t.Now, Rules: uint8(t.Meta.Rules),
+	}
 }
