@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
+	"github.com/raftfleet/raftfleet/internal/cluster/consumers"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
 	"github.com/raftfleet/raftfleet/internal/cluster/feed"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
@@ -169,6 +170,10 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.reconciler.Start()
 	n.exec.Background(n.bootstrap.KeepStarts)
 	n.exec.Background(n.bootstrap.KeepBuild)
+	visitor := &consumers.Visitor{
+		Exec: n.exec, Log: n.log, Catalog: n.catalog, Router: n.router, Events: n.events, Build: n.bootstrap.Build,
+	}
+	n.exec.Background(visitor.Run)
 	n.exec.Background(n.bootstrap.ShareRefusals)
 	n.exec.Background(n.control.Retirements.Run)
 	return n, ctx.Err()

@@ -30,7 +30,8 @@ type consumerFunc func(ctx context.Context, c Caller, group string, items []Item
 
 // Consume has fn called with the items of each object's stream, in order, up to 1 024 at a time: for an export or a webhook. fn runs on the node that leads
 // the group. The object stores how far fn has got, and never trims beyond that. A consumer that a later build adds begins with the oldest item that is
-// kept, when the object is used and the builds of all its members have it or lack the stream.
+// kept, when the object is used and the builds of all its members have it or lack the stream. Once all nodes have the
+// consumer, the fleet also visits the objects that nobody uses, up to 600 a second; fleetctl status shows the progress.
 //
 // A batch is an [Effect] with the consumer's name. So it is delivered at least once, a repeat may overlap with an attempt whose context has ended, and
 // fn is called again until it returns nil. The group's name and [Item].Position tell repeats. fleetctl shows a batch that keeps failing. To get past

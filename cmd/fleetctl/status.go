@@ -93,6 +93,7 @@ func (a *app) printStatus(s view.Status) error {
 		a.printNodes(s.Nodes)
 	}
 	a.printLinks(s.Links)
+	a.printNewConsumers(s.NewConsumers)
 	return a.printProblems(s.Problems)
 }
 

@@ -42,6 +42,8 @@ type Status struct {
 	ClusterVersion int `json:"cluster_version"`
 	// Links has the state of the network for each pair of zones, ordered by their names.
 	Links []ZoneLink `json:"links,omitempty" msgpack:",omitempty"`
+	// NewConsumers has the progress of the consumers that may not have reached all objects yet.
+	NewConsumers []NewConsumer `json:"new_consumers,omitempty" msgpack:",omitempty"`
 	// Joining is set if the node has not joined a fleet yet. All other fields except Node, FleetID and Problems are empty then.
 	Joining *Joining `json:"joining,omitempty"`
 
@@ -367,7 +369,7 @@ type Problem struct {
 	// starting, certificate, address_unresolved, udp_blocked, gossip_blocked, releases_differ, tokens_differ,
 	// index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind,
 	// history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs,
-	// global_index_interrupted, global_index_unknown.
+	// global_index_interrupted, global_index_unknown, consumer_incomplete.
 	Kind   string `json:"kind"`
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/cluster/consumers"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -129,6 +130,8 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 	s.Problems = withoutFutileWaits(withoutExplainedTimers(append(s.Problems, failedMajorities(c, table, leaderless)...)))
 	s.Problems = append(s.Problems, callProblems(table.calls, ns, in.Exec.Now(), s.Problems, leaderless)...)
 	s.Problems = append(s.Problems, refused.problems(ns)...)
+	s.NewConsumers = consumers.Describe(c)
+	s.Problems = append(s.Problems, newConsumerProblems(s.NewConsumers, in.Clock.Now())...)
 	table.refused.adviseUpgrade(s.Problems)
 	s.Problems = in.withIsolation(s.Problems, voters, ns, table)
 	return s, nil

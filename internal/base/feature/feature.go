@@ -166,4 +166,6 @@ const (
 	Identities Feature = Release8
 	// A command can count its idempotency keys apart from those of other calls.
 	KeyQuotas Feature = Release8
+	// The catalog's leader visits all objects for a new consumer, and the catalog records the progress.
+	ConsumerVisits Feature = Release8
 )

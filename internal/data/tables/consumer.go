@@ -122,6 +122,16 @@ func Unconsumed(stored rows.Reader) bool {
 	return false
 }
 
+// LacksConsumer reports whether an object has a stream, and has not begun one of its consumers.
+func LacksConsumer(stored rows.Reader, stream, name string) (bool, error) {
+	value := stored.Get(recordSpace, []byte(stream))
+	if value == nil {
+		return false, nil
+	}
+	r, err := decodeRecord(stream, value)
+	return err == nil && isStream(r.KeyShape) && !r.hasConsumer(name), err
+}
+
 // Flush puts all that consumers have not taken yet into their effects, which outlast the object. That includes the consumers of other builds. The batches
 // may have so many bytes. The error is ErrBehind if the consumers must catch up first, and ErrLimit if the command's own items are too much.
 func (tx *Tx) Flush(room int) error {

@@ -174,7 +174,7 @@ func keyMark(shape string) string    { return "key " + shape }
 func versionMark(version int) string { return "version " + strconv.Itoa(version) }
 func fieldMark(path string) string   { return "field " + path }
 func uniqueMark(name string) string  { return "unique " + name }
-func readerMark(name string) string  { return "reader " + name }
+func readerMark(name string) string  { return appversion.ReaderMark(name) }
 func droppedMark(name string) string { return "dropped " + name }
 
 func indexMarkPrefix(name string) string  { return "index " + name + " " }

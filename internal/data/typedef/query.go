@@ -29,7 +29,7 @@ const (
 	PastQuery                       // the program answers from an earlier state
 	TrialQuery                      // the leader runs the calls of a transaction function
 	IndexReadQuery                  // a node reads a global index, if the query is sent to globalindex.Reserved
-	InquiryQuery                    // an object reports on its entries in a global index
+	InquiryQuery                    // an object reports on its entries in a global index, or on a consumer
 )
 
 // A Purpose says for whom an inquiry is made. Nodes exchange it, so only append to the list.
@@ -39,6 +39,7 @@ const (
 	ForCaller Purpose = iota
 	ForUpkeep         // it does not count as a use of the object
 	ForWriter         // likewise, and it waits for no lock
+	ForVisit          // like ForUpkeep, but it asks about a consumer, see upkeep.VisitQuery
 )
 
 // A Query is a query that has been decoded. The zero value is an empty, plain one.

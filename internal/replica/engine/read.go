@@ -26,7 +26,7 @@ func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g,
 func (h *Calls) GrantFor(g ident.GroupID, query typedef.Query, done func(ReadGrant, error)) {
 	kind := reads.Query
 	switch query.Purpose {
-	case typedef.ForUpkeep:
+	case typedef.ForUpkeep, typedef.ForVisit:
 		kind = reads.ForScan
 	case typedef.ForWriter:
 		kind = reads.ForWriter

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
 )
 
 // mayLoad refuses all commands but those that load the state.
@@ -160,6 +161,7 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	m.putGroup(g)
 	m.outdateIndexes(g.Type, at)
+	m.forgetVisits(at, func(c appversion.Consumer) bool { return c.Type == g.Type })
 	if m.histories[g.Type] != nil {
 		m.releaseAll(at)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/timeline"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/upkeep"
 )
 
 // Query answers from the state. rules is the newest version that the reader of the answer knows.
@@ -20,6 +21,9 @@ func (s *State) Query(query []byte, rules int) ([]byte, error) {
 
 // QueryMetered is Query, and adds the rows that the query reads to used, unless that is nil.
 func (s *State) QueryMetered(query typedef.Query, rules int, used *tables.Usage) ([]byte, error) {
+	if query.Purpose == typedef.ForVisit {
+		return upkeep.AnswerVisit(s.Object.Rows(), query.Inquiry())
+	}
 	if query.Kind == typedef.InquiryQuery && s.Build.Definition() != nil {
 		return indexing.Answer(new(s.parts()), query.Inquiry())
 	}

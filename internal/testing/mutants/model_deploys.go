@@ -8,10 +8,17 @@ func foundByDeploys(name, file, old, new, theme string) Mutant {
 	return Mutant{Name: name, Hazard: 234, File: file, Old: old, New: new, Level: ByModel, Scope: search, CaughtBy: search}
 }
 
+const idleConsumers = "./internal/testing/model -run ^TestHazard234_Deploys$ -theme consumers -seeds 150"
+
 // deployMutants are bugs that show only when a deploy changes tables.
 var deployMutants = []Mutant{
 	foundByDeploys("batch-is-known-only-by-its-consumer", "internal/data/tables/consumer.go",
 		"c.Keyed = tx.leader.NamesStreams", "c.Keyed = false", "consumers"),
+	{
+		Name: "new-consumer-waits-for-a-call", Hazard: 484, File: "internal/cluster/consumers/walk.go", Level: ByModel,
+		Old: "case !exists, g.Phase == catalog.Archived,", New: "case !exists, g.Phase == catalog.Serving,",
+		Scope: idleConsumers, CaughtBy: idleConsumers,
+	},
 	foundByDeploys("streams-share-their-positions", "internal/data/tables/stream.go",
 		"tx.leader.Incarnation ^ r.Salt,", "tx.leader.Incarnation,", "consumers"),
 	foundByDeploys("copy-gives-its-consumer-the-original-name", "internal/replica/engine/applier/effects.go",

@@ -109,7 +109,7 @@ var indexMutants = []Mutant{
 	{
 		Name: "global-index-upkeep-is-a-use", Hazard: 360, File: "internal/replica/engine/read.go", Level: ByTest,
 		Why: "no sweep or verification of the model runs while it waits for objects to expire",
-		Old: "case typedef.ForUpkeep:", New: "case typedef.ForWriter + 1:",
+		Old: "case typedef.ForUpkeep, typedef.ForVisit:", New: "case typedef.ForVisit:",
 		CaughtBy: "./internal/testing/integration/calls -run ^TestOnlyReadsOfRowsAreAUseOfAnIndexedObject$",
 	},
 }

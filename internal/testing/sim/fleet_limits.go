@@ -140,6 +140,7 @@ func (l *catalogModel) settingDecided(key, value string) {
 		l.restoreDecided(value)
 	case strings.HasPrefix(key, "erase/") && (f.plan.Faults&Erase != 0 || f.plan.caseErases):
 	case strings.HasPrefix(key, catalog.UsagePrefix), strings.HasPrefix(key, "index."), key == "ended/wait":
+	case strings.HasPrefix(key, "visit."): // the progress of a new consumer
 	case key == catalog.DefaultPartnersKey && value != "":
 	case strings.HasPrefix(key, catalog.FollowPrefix) && f.plan.follows:
 	case key == pauseKey && value == "":

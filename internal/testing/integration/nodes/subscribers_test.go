@@ -30,7 +30,8 @@ type subscribingFleet struct {
 	clubs   *testbed.Clubs
 	nodes   [6]*fleet.Node
 	dirs    [6]string
-	label   string // see Config.Restored
+	label   string       // see Config.Restored
+	added   []group.Type // that nodes have when they open, beside the usual ones
 }
 
 func withSubscribers(t *testing.T, test func(*subscribingFleet)) {
@@ -51,7 +52,7 @@ func withSubscribers(t *testing.T, test func(*subscribingFleet)) {
 func (f *subscribingFleet) open(numbers ...int) {
 	for _, i := range numbers {
 		c := fleet.Config{DataDir: f.dirs[i], Name: fmt.Sprint("n", i), Restored: f.label}
-		c.Types = []group.Type{f.clubs, testbed.CounterType, diaries}
+		c.Types = append([]group.Type{f.clubs, testbed.CounterType, diaries}, f.added...)
 		if i > 0 {
 			c.Join = []string{f.nodes[0].GossipAddr()}
 		}

@@ -13,7 +13,7 @@ import (
 const keptAtLast = 3
 
 // Finish deploys a build that reads everything, has no small limit, and consumes one stream; then one that consumes the other. They must have all rows, and
-// deliver all items and messages.
+// deliver all items and messages. The items that a stream still keeps must arrive before anybody calls their object.
 func (r *runner) Finish() {
 	r.awaitCalm()
 	r.app.mu.Lock()
@@ -26,11 +26,12 @@ func (r *runner) Finish() {
 	for i := range streamNames {
 		last.Streams = [2]stream{{Is: declared, KeepLast: keptAtLast}, {Is: declared, KeepLast: keptAtLast}}
 		last.Streams[i].Consumer = declared
-		if !r.GoesOn() || i > 0 && r.lacks(i) == "" {
+		if !r.GoesOn() || (i > 0 && r.lacks(i) == "" && r.lacksKept(i) == "") {
 			break
 		}
 		r.note("the last build, which consumes %s", streamNames[i])
 		r.deploy(r.addBuild(last), 0, 1, 2)
+		r.await("a new consumer does not reach an idle object", func() string { return r.lacksKept(i) })
 		for _, o := range r.objects {
 			r.readAll(o, last)
 		}
@@ -84,6 +85,26 @@ func (r *runner) lacks(stream int) (what string) {
 		}
 	}
 	return what
+}
+
+// lacksKept describes an item that no build was allowed to remove from a stream, and that the consumer has not taken.
+// It does not matter whether the consumer existed when the item was appended.
+func (r *runner) lacksKept(stream int) string {
+	for n, o := range r.objects {
+		isCopy, taken := n >= 2, make(map[int]bool)
+		for _, receipt := range r.receipts() {
+			if receipt.group == o.name || isCopy { // the original may have delivered it before the backup
+				taken[receipt.value.Price] = true
+			}
+		}
+		l := &o.streams[stream]
+		for _, i := range l.items[l.mayTrim:] {
+			if it := &o.items[i]; !l.mayDrop && it.A == "" && !taken[it.Price] {
+				return o.name + " does not deliver item " + it.position.String() + " of " + streamNames[stream]
+			}
+		}
+	}
+	return ""
 }
 
 func (r *runner) lettersMissing() (what string) {
