@@ -146,7 +146,8 @@ func (o *operation) argumentFromJSON(ctx context.Context, body []byte) ([]byte, 
 }
 
 func (o *operation) resultToJSON(ctx context.Context, payload []byte) ([]byte, error) {
-	return jsoninput.MeterOf(ctx).Convert(payload, func(b []byte) ([]byte, error) { return toJSON(o.result, b) })
+	c := o.renamedResult()
+	return jsoninput.MeterOf(ctx).Convert(payload, func(b []byte) ([]byte, error) { return toJSON(c, b) })
 }
 
 // toJSON turns an encoded value into JSON.

@@ -67,6 +67,10 @@ func (d *definition) setMaxStateBytes(n int) {
 // An object is written with the new name once a majority of its members can read it. A build without that name cannot serve it then. To rename only in Go and keep rollbacks possible, give the
 // field the tag `msgpack:"OldName"` instead.
 //
+// The declaration also holds where the result of one of the type's operations has the same Go struct, so callers with
+// either build get the value. If the result of a query then exceeds 1 MiB, or that of a command 256 KiB, callers with
+// the older build get an error instead.
+//
 // The declaration applies to S, and to the old type of each [Migrate] that has to and lacks from. If it fits only an old type, call it after Migrate.
 //
 // Call it in package variables. It panics if from still exists, if to does not, or if *S is a [Snapshotter]. It returns d.

@@ -38,6 +38,7 @@ type operation struct {
 	creation         creation
 	keys             typedef.KeyQuota    // see KeepKeys
 	replies          func() *codec.Codec // see replyCodec
+	renamedResult    func() *codec.Codec // result, with the declarations of the stored structs inside it
 }
 
 // An operationFunc is the function that a program gives for an operation.
@@ -115,6 +116,7 @@ func (d *definition) addOperation(name string, query bool, fn operationFunc) *op
 	d.mustBeOpen()
 	o.bit = 1 << (len(d.operations) % 64)
 	o.replies = sync.OnceValue(func() *codec.Codec { return replyCodec(argument, result) })
+	o.renamedResult = sync.OnceValue(func() *codec.Codec { return o.result.Inheriting(d.storedCodecs()) })
 	d.operations[name] = o
 	return o
 }
@@ -159,7 +161,7 @@ func (o *operation) decode(group string, answer []byte, err error, result any) e
 	if err != nil {
 		return o.explain(err)
 	}
-	if err := o.result.Decode(answer, result); err != nil {
+	if err := o.renamedResult().Decode(answer, result); err != nil {
 		setZero(result)
 		return o.unreadable(group, err)
 	}
@@ -203,7 +205,7 @@ func (o *operation) run(meta *Meta, state any, payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := o.result.Under(meta.Rules).Append(nil, result)
+	b, err := o.encodeResult(meta, result)
 	if err != nil && meta.command().Strict {
 		err = fmt.Errorf("%v: %w", err, ErrCannotEncode)
 	} else if err != nil && !o.info.Query && meta.has(feature.LostResults) {

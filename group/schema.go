@@ -15,7 +15,9 @@ func (m *stateMachine) Schema() typedef.Schema {
 	d := m.definition
 	s := typedef.Schema{Version: d.version, States: map[int]*codec.Codec{d.version: d.codec}, Commands: map[string]*codec.Codec{}, Effects: map[string]*codec.Codec{}, Tables: d.tables}
 	maps.Copy(s.States, d.former)
+	s.Results = make(map[string]*codec.Codec, len(d.operations))
 	for name, o := range d.operations {
+		s.Results[name] = o.renamedResult()
 		if !o.info.Query {
 			s.Commands[name] = o.argument
 		}

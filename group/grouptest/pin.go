@@ -28,6 +28,7 @@ import (
 //
 // Pin creates the file, and adds what is new. Commit it. To accept a change, for example of something that was never deployed, delete its lines.
 // To notice a changed key function of a table or index, Pin calls it with a few made-up rows, and records their keys. A panic is ignored there.
+// Pin also fails if a field of a result changes its type, or is replaced by another without a declaration.
 // A new Version of a global index passes, although its reads fail until it is rebuilt.
 // Pin does not see inside a [group.Snapshotter] or a type that encodes itself, and it does not see what commands do.
 func Pin(t testing.TB, typ group.Type, file string) {
@@ -43,24 +44,27 @@ func Pin(t testing.TB, typ group.Type, file string) {
 	}
 	var broken []pin
 	for _, p := range pins {
-		if problem := p.check(schema, indexes); problem != "" && !slices.ContainsFunc(broken, p.isInside) {
+		if problem := p.check(schema, indexes, pins); problem != "" && !slices.ContainsFunc(broken, p.isInside) {
 			broken = append(broken, p)
 			t.Errorf("%s:%d: type %q: %s", file, p.line, typ.TypeName(), problem)
 		}
 	}
 	had := linesOf(pins)
 	// Old lines stay: groups that are seldom used keep what older builds stored.
-	stored := slices.Concat(slices.DeleteFunc(slices.Clone(pins), pin.isGlobal), pinsOf(schema),
+	isReplaced := func(p pin) bool { return p.isGlobal() || p.isResult() }
+	stored := slices.Concat(slices.DeleteFunc(slices.Clone(pins), isReplaced), pinsOf(schema),
 		keyPins(schema.Tables, pins))
-	all := linesOf(append(globalPins(indexes, pins), stored...))
+	withIndexes := append(globalPins(indexes, pins), stored...)
+	all := linesOf(append(resultPins(schema.Results), withIndexes...))
 	if len(broken) > 0 || slices.Equal(all, had) && err == nil {
 		return
 	}
 	text := fmt.Sprintf("# What builds of type %q have stored. grouptest.Pin checks and extends this file.\n", typ.TypeName())
 	text += strings.Join(all, "\n") + "\n"
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o777), os.WriteFile(file, []byte(text), 0o666)); err != nil {
-		if slices.Equal(linesOf(stored), had) { // a read-only file from before global indexes were pinned
-			t.Logf("the global indexes of type %q cannot be pinned: %v", typ.TypeName(), err)
+		// A read-only file may be from before global indexes or results were pinned.
+		if slices.Equal(linesOf(stored), had) || slices.Equal(linesOf(withIndexes), had) {
+			t.Logf("the global indexes or results of type %q cannot be pinned: %v", typ.TypeName(), err)
 			return
 		}
 		t.Fatalf("grouptest: type %q has new fields or operations, and they cannot be pinned: %v", typ.TypeName(), err)
@@ -90,7 +94,7 @@ func (p pin) isInside(outer pin) bool {
 	return p.owner == outer.owner && p.name == outer.name && (outer.path == "" || p.owner == "key" || p.owner == "index" || strings.HasPrefix(p.path+".", outer.path+"."))
 }
 
-var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer|key|index|global)` +
+var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer|key|index|global|result)` +
 	`\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
 
 func readPins(file string) ([]pin, error) {
@@ -141,7 +145,7 @@ func pinsOf(s typedef.Schema) (pins []pin) {
 const ownShape = "Snapshotter"
 
 // check returns why a type cannot read what the pin stands for, and what to do. It returns "" if it can.
-func (p pin) check(s typedef.Schema, indexes []*globalindex.Declared) string {
+func (p pin) check(s typedef.Schema, indexes []*globalindex.Declared, all []pin) string {
 	what, c, known := fmt.Sprintf("the argument of %s %q", p.owner, p.name), s.Commands[p.name], false
 	switch p.owner {
 	case "state":
@@ -156,6 +160,8 @@ func (p pin) check(s typedef.Schema, indexes []*globalindex.Declared) string {
 		return p.checkKey(s.Tables)
 	case globalOwner:
 		return p.checkGlobal(indexes)
+	case resultOwner:
+		return p.checkResult(s.Results, all)
 	case "effect":
 		c = s.Effects[p.name]
 	}

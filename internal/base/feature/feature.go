@@ -168,4 +168,6 @@ const (
 	KeyQuotas Feature = Release8
 	// The catalog's leader visits all objects for a new consumer, and the catalog records the progress.
 	ConsumerVisits Feature = Release8
+	// The result of a state machine's command also has its renamed fields under their former names.
+	FormerNames Feature = Release8
 )

@@ -33,10 +33,11 @@ type Codec struct {
 	narrow  bool // see Under
 	rounds  bool // likewise
 
-	lossy      bool // a decoded value may differ from the original in more than the zones of its times
-	flat       bool
-	strings    int // about how many a value has
-	sharesText bool
+	lossy        bool // a decoded value may differ from the original in more than the zones of its times
+	flat         bool
+	strings      int // about how many a value has
+	sharesText   bool
+	writesFormer bool // see Inheriting
 }
 
 // Flat reports whether the type has no slices and no maps.

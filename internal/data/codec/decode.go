@@ -246,6 +246,10 @@ func (d *decoder) byKind(c byte, l *layout, v reflect.Value) {
 			d.driftingFields(d.length(c, mapLength, 2), l, v)
 			return
 		}
+		if len(l.former) > 0 {
+			d.fieldsOfAnyName(d.length(c, mapLength, 2), l, v)
+			return
+		}
 		for n := d.length(c, mapLength, 2); n > 0 && d.err == nil; n-- {
 			name := d.next(d.length(d.code(), textLength, 1))
 			if i, ok := l.byName[string(name)]; ok {

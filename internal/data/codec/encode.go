@@ -35,6 +35,8 @@ type encoder struct {
 	lostZone  bool // a time had a zone or a monotonic reading, which decoding does not restore
 	carry     *Drift
 	failedIn  []string // the names of the fields around the error, the innermost first
+
+	refused map[*formerName]bool // nil unless former names get no values; it has those that were written
 }
 
 func (e *encoder) encode(l *layout, v reflect.Value) (err error) {
@@ -198,7 +200,11 @@ func (e *encoder) elements(l *layout, v reflect.Value) {
 }
 
 func (e *encoder) fields(l *layout, v reflect.Value) {
-	n := len(l.fields)
+	var former []*formerName
+	if len(l.former) > 0 {
+		former = e.formerNames(l, v)
+	}
+	n := len(l.fields) + len(former)
 	for i := range l.fields {
 		if f := &l.fields[i]; f.omitted(e.whole) && v.Field(f.index).IsZero() {
 			n--
@@ -223,6 +229,9 @@ func (e *encoder) fields(l *layout, v reflect.Value) {
 			}
 			return
 		}
+	}
+	if len(former) > 0 {
+		e.formerFields(former, l, v)
 	}
 }
 

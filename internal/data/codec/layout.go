@@ -11,6 +11,7 @@ import (
 
 // layout describes how a Go type is encoded.
 type layout struct {
+	typ       reflect.Type
 	kind      reflect.Kind
 	itself    selfCoding // if it is set, kind is not used
 	key, elem *layout    // of a map; elem also of a slice, an array and a pointer
@@ -22,7 +23,8 @@ type layout struct {
 
 	path    string // of the fields of a struct, see Drift
 	named   bool
-	dropped []string // see Codec.Drop
+	dropped []string     // see Codec.Drop
+	former  []formerName // see Codec.Inheriting
 }
 
 type field struct {
@@ -90,7 +92,7 @@ func (b *builder) layout(t reflect.Type, path string) (*layout, error) {
 	if l := b.known[t]; l != nil && !b.inKey {
 		return l, nil
 	}
-	l := &layout{kind: t.Kind(), itself: selfCodingOf(t), float: t == reflect.TypeFor[big.Float]()}
+	l := &layout{typ: t, kind: t.Kind(), itself: selfCodingOf(t), float: t == reflect.TypeFor[big.Float]()}
 	b.known[t] = l
 	fail := func(format string, args ...any) (*layout, error) {
 		return nil, fmt.Errorf("%s: %s", path, fmt.Sprintf(format, args...))

@@ -105,7 +105,8 @@ type Schema struct {
 	Version           int                  // of the state
 	States            map[int]*codec.Codec // by version; nil for a Snapshotter
 	Commands, Effects map[string]*codec.Codec
-	Tables            *tables.Schema // may be nil
+	Results           map[string]*codec.Codec // of commands and queries
+	Tables            *tables.Schema          // may be nil
 }
 
 // Drift says how a stored object differs from the type in this build.
