@@ -97,16 +97,17 @@ func (c *child) removeData() {
 
 // OpenArgs are the arguments of Open.
 type OpenArgs struct {
-	Name, Dir string
-	Zone      string // empty for a zone of its own
-	Join      []string
-	Gossip    string // the address; empty for any
-	Memory    Memory
-	Admin     bool
-	Lease     bool
-	RTT       time.Duration
-	Keep      time.Duration // the window of the banks' history
-	Shops     *ShopBuild    // nil for a node without shops
+	Name, Dir  string
+	Zone       string // empty for a zone of its own
+	Join       []string
+	Gossip     string // the address; empty for any
+	Memory     Memory
+	Admin      bool
+	Lease      bool
+	RTT        time.Duration
+	Keep       time.Duration // the window of the banks' history
+	Shops      *ShopBuild    // nil for a node without shops
+	Background BackgroundBuild
 }
 
 // Memory limits a process. 0 means the default.
@@ -143,6 +144,9 @@ func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	}
 	if o.Keep != 0 {
 		bankType.KeepHistory(o.Keep)
+	}
+	if own := o.Background.types(); own != nil {
+		types = own
 	}
 	all := types
 	if o.Shops != nil {

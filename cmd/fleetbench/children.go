@@ -27,17 +27,18 @@ type process struct {
 
 // children are the processes of one measured fleet.
 type children struct {
-	all      []*process
-	dir      string
-	progress io.Writer
-	memory   Memory
-	admin    bool
-	lease    bool
-	rtt      time.Duration
-	keep     time.Duration
-	shops    *ShopBuild
-	used     int // groups
-	zones    int // see options
+	all        []*process
+	dir        string
+	progress   io.Writer
+	memory     Memory
+	admin      bool
+	lease      bool
+	rtt        time.Duration
+	keep       time.Duration
+	shops      *ShopBuild
+	background BackgroundBuild
+	used       int // groups
+	zones      int // see options
 }
 
 // startChildren starts the processes one after another, and returns when all are in the
@@ -48,7 +49,7 @@ func startChildren(ctx context.Context, o *options, progress io.Writer) (*childr
 		return nil, fmt.Errorf("make a folder for the data: %w; see --dir", err)
 	}
 	c := &children{dir: dir, progress: progress, memory: o.memory, admin: o.admin, lease: o.Lease, rtt: o.RTT, keep: o.keep, shops: o.shopBuild}
-	c.zones = o.zones
+	c.zones, c.background = o.zones, o.background
 	began := time.Now()
 	for i := range o.Processes {
 		name := fmt.Sprintf("n%d", i+1)
@@ -82,7 +83,7 @@ func (c *children) launch(ctx context.Context, name, dir string, join []string) 
 	if err == nil {
 		p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{
 			Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin, Lease: c.lease, RTT: c.rtt, Keep: c.keep, Shops: c.shops,
-			Zone: p.zone,
+			Zone: p.zone, Background: c.background,
 		})
 	}
 	return p, err

@@ -12,6 +12,8 @@
 //	fleetbench start      how fast groups are added, and how soon a restarted node serves
 //	fleetbench create     groups created a second by their first command, and how long that command takes
 //	fleetbench timers     timers that fire a second, and how late
+//	fleetbench effects    effects that run a second, or items that a consumer gets, and how late
+//	fleetbench backfill   how fast a new consumer reaches unloaded objects, and what calls notice of that
 //	fleetbench watch      changes that reach watchers a second, and how late
 //	fleetbench failover   how long groups do not answer when a process is killed
 //	fleetbench restarts   the longest call through other nodes during planned restarts
@@ -73,7 +75,7 @@ func newRoot() *cobra.Command {
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
 		newCompareCommand(), newSQLCommand(), newIndexesCommand(), newRestartsCommand(), newCatalogCommand(),
-		newExposureCommand(),
+		newExposureCommand(), newEffectsCommand(), newBackfillCommand(),
 	)
 	return root
 }

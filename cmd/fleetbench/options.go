@@ -15,20 +15,21 @@ import (
 
 // options are the flags that most measurements share.
 type options struct {
-	Processes int           `json:"processes"`
-	Groups    int           `json:"groups"`
-	Used      int           `json:"used"` // of the groups; the others are only added
-	RTT       time.Duration `json:"rtt_ns,omitempty"`
-	Lease     bool          `json:"lease,omitempty"`
-	Dir       string        `json:"-"`
-	Deadline  time.Duration `json:"-"`
-	JSON      bool          `json:"-"`
-	Profiles  Profiles      `json:"-"`
-	memory    Memory
-	admin     bool          // the nodes serve the admin API
-	keep      time.Duration // the window of the banks' history
-	shopBuild *ShopBuild
-	zones     int // 0 gives each process its own zone
+	Processes  int           `json:"processes"`
+	Groups     int           `json:"groups"`
+	Used       int           `json:"used"` // of the groups; the others are only added
+	RTT        time.Duration `json:"rtt_ns,omitempty"`
+	Lease      bool          `json:"lease,omitempty"`
+	Dir        string        `json:"-"`
+	Deadline   time.Duration `json:"-"`
+	JSON       bool          `json:"-"`
+	Profiles   Profiles      `json:"-"`
+	memory     Memory
+	admin      bool          // the nodes serve the admin API
+	keep       time.Duration // the window of the banks' history
+	shopBuild  *ShopBuild
+	background BackgroundBuild
+	zones      int // 0 gives each process its own zone
 }
 
 func (o *options) flags(c *cobra.Command, groups int) {
