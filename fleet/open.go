@@ -36,6 +36,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/transport/credentials"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
@@ -65,6 +66,8 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		n.log.Warn("Config.Defaults.LeaseDrift leaves no time for a lease, so queries still ask the followers: give a smaller drift",
 			"drift", d.LeaseDrift, "below", d.ElectionTimeout-engine.LeaseMargin)
 	}
+	cfg.Types = n.revealTypes(cfg.Types)
+	n.cfg.Types = cfg.Types
 	n.setStage("reads its data")
 	hasFolder := (parts == nil || parts.Storage == nil) && !cfg.InMemory
 	parts = parts.Or(machine.Parts(cfg.machine(), n.readingLog(ctx)))
@@ -350,4 +353,16 @@ func (n *Node) advertiseListen() error {
 		n.log.Warn("a certificate of this node needs to be replaced", "reason", p.Reason)
 	}
 	return nil
+}
+
+// revealTypes returns the types with the definitions that their wrappers hide.
+func (n *Node) revealTypes(types []group.Type) []group.Type {
+	revealed := make([]group.Type, len(types))
+	for i, t := range types {
+		var warning string
+		if revealed[i], warning = program.Reveal(t); warning != "" {
+			n.log.Warn(warning)
+		}
+	}
+	return revealed
 }

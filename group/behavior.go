@@ -24,8 +24,7 @@ import (
 // Objects need no versions to stay safe, since no command runs twice. They can still have one: use it to turn something on only when all
 // members have it, or to keep older builds from a state that they would misread.
 //
-// Call it in package variables. It panics for another number. It returns d. A [Type] that wraps a Definition must embed it, or its groups
-// never switch.
+// Call it in package variables. It panics for another number. It returns d.
 func (d *Definition[S]) Behavior(n int) *Definition[S] {
 	d.core.setBehavior(n)
 	return d
@@ -47,6 +46,8 @@ func init() {
 		return nil
 	}
 }
+
+func (d *definition) TypeName() string { return d.name }
 
 func (d *definition) Behavior() int { return d.behavior }
 

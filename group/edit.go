@@ -39,7 +39,7 @@ func (d *definition) EditForm(c *edit.Command) (edit.Form, error) {
 }
 
 // Edit implements typedef.Machine.
-func (m *stateMachine) Edit(shared *tables.Tx, command []byte) ([]byte, error) {
+func (m *stateMachine) Edit(shared *tables.Tx, command []byte, exists bool) ([]byte, error) {
 	c, err := edit.Decode(command)
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (m *stateMachine) Edit(shared *tables.Tx, command []byte) ([]byte, error) {
 		return nil, err
 	}
 	m.state = m.current()
-	change := func(cells []relation.Value) (bool, error) { return m.editState(f, cells) }
+	change := func(cells []relation.Value) (bool, error) { return m.editState(f, cells, exists) }
 	if d := m.definition; c.Source != "" {
 		tx := d.beginTables(shared, false)
 		defer tx.Close()
@@ -67,7 +67,7 @@ func (m *stateMachine) Edit(shared *tables.Tx, command []byte) ([]byte, error) {
 }
 
 // editState reports whether the state was already as the cells say.
-func (m *stateMachine) editState(f edit.Form, cells []relation.Value) (same bool, err error) {
+func (m *stateMachine) editState(f edit.Form, cells []relation.Value, exists bool) (same bool, err error) {
 	state, first := reflect.ValueOf(m.state).Elem(), m.definition.state.construct()
 	before, err := f.Expect(state)
 	if err != nil {
@@ -89,7 +89,7 @@ func (m *stateMachine) editState(f edit.Form, cells []relation.Value) (same bool
 	if err == nil {
 		same, err = f.Merge(state, before, cells, defaults)
 	}
-	if err == nil && !same && f.Mode == relation.Insert && !bytes.Equal(before, blank) {
+	if err == nil && !same && f.Mode == relation.Insert && exists {
 		err = edit.ErrTaken
 	}
 	return same, err

@@ -46,7 +46,7 @@ func (d *definition) describe() []OperationInfo {
 
 // Operations returns the operations of a type, sorted by name. A [RawType] has none.
 func Operations(t Type) []OperationInfo {
-	if typed := definitionOf(t); typed != nil {
+	if typed := embeddedDefinition(t); typed != nil {
 		return typed.describe()
 	}
 	return nil
@@ -83,7 +83,7 @@ func CallJSON(ctx context.Context, c Caller, t Type, group, op string, body []by
 func prepareJSON(
 	ctx context.Context, t Type, group, op string, body []byte, query bool,
 ) (o *operation, request []byte, err error) {
-	typed := definitionOf(t)
+	typed := embeddedDefinition(t)
 	if typed == nil {
 		return nil, nil, fmt.Errorf("%s of group %q, type %q: %w", op, group, t.TypeName(), ErrNoJSON)
 	}

@@ -66,6 +66,9 @@ func (m *Meta) command() *typedef.Command { return typedef.Attached(&m.slot) }
 // A machine may wrap the one of a [Definition], for example to time Apply. It must pass the Meta on unchanged, and either embed the Machine
 // or have a method Unwrap() Machine. Then timers, effects and objects work through it. An object stores only the inner state.
 //
+// The [Type] that makes such wrappers keeps all that the Definition declares, if both have the same name. To find the
+// Definition, a node makes one machine when it starts. It logs a warning if a wrapper hides the Definition.
+//
 // A wrapper with Unwrap must pass commands on unchanged. One without it may translate them, or have its own. As a state machine it then gets
 // every command, like a raw machine: one that the Definition cannot read is neither refused by the leader, nor does it stop a replica.
 type Machine interface {

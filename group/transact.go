@@ -69,7 +69,7 @@ func (o *Operation0[S, R]) On(group string) *StepOf[R] {
 // StepJSON returns the step that calls the command or query named op. Its argument and its result are JSON, as in [CallJSON]. The errors are those
 // of CallJSON for the type, the operation and the argument.
 func StepJSON(ctx context.Context, t Type, group, op string, argument []byte) (*StepOf[[]byte], error) {
-	typ := definitionOf(t)
+	typ := embeddedDefinition(t)
 	if typ == nil {
 		return nil, fmt.Errorf("type %q: %w", t.TypeName(), ErrNoJSON)
 	}

@@ -52,6 +52,8 @@ type node struct {
 	now    *fleet.Node  // the last one that ran
 	host   *engine.Host // of now
 	runs   bool
+
+	catchingUp bool // it was restarted, and is not known to have caught up since
 }
 
 // Start starts a fleet whose nodes have the given types. Each node is in a zone of its own. Start returns when all nodes are
@@ -166,8 +168,12 @@ func (f *Fleet) Leader(name string) int {
 }
 
 // Stop closes nodes. They keep their data. Leaderships move to other nodes first, if there are any.
+//
+// If a group needs a restarted node to keep its quorum, Stop first waits up to a minute until that node has caught up,
+// see [fleet.Node.CaughtUp]. It does not wait if at most half of the nodes will remain.
 func (f *Fleet) Stop(numbers ...int) {
 	f.t.Helper()
+	f.awaitRestarted(numbers)
 	if err := f.stop(numbers); err != nil {
 		f.t.Fatalf("fleettest: %v", err)
 	}
@@ -196,6 +202,7 @@ func (f *Fleet) Start(numbers ...int) {
 		if n.runs {
 			f.t.Fatalf("fleettest: node %d runs already", i)
 		}
+		n.catchingUp = n.now != nil
 		if err := f.open(i); err != nil {
 			f.t.Fatalf("fleettest: start node %d: %v", i, err)
 		}

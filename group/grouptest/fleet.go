@@ -49,7 +49,7 @@ var _ group.Lister = (*Fleet)(nil)
 func NewFleet(t testing.TB, types ...group.Type) *Fleet {
 	f := &Fleet{t: t, types: make(map[string]group.Type), groups: make(map[string]*Group), now: firstTime}
 	for _, typ := range types {
-		f.types[typ.TypeName()] = typ
+		f.types[typ.TypeName()] = reveal(t, typ)
 	}
 	return f
 }
@@ -57,6 +57,7 @@ func NewFleet(t testing.TB, types ...group.Type) *Fleet {
 // Add adds a group, and returns it. The test fails if the name is not valid or is taken. That of a group that has ended is free.
 func (f *Fleet) Add(name string, typ group.Type) *Group {
 	f.t.Helper()
+	typ = reveal(f.t, typ)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	g := f.groups[name]
@@ -245,14 +246,8 @@ func (f *Fleet) Advance(d time.Duration) {
 
 // RunEffects is [Group.RunEffects] for all groups, in the order of their names.
 func (f *Fleet) RunEffects(ctx context.Context) error {
-	f.mu.Lock()
-	groups := slices.Clone(f.former)
-	for _, name := range f.names() {
-		groups = append(groups, f.groups[name])
-	}
-	f.mu.Unlock()
 	var errs []error
-	for _, g := range groups {
+	for _, g := range f.withFormer() {
 		errs = append(errs, g.RunEffects(ctx))
 	}
 	return errors.Join(errs...)

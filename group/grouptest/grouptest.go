@@ -12,6 +12,7 @@
 //   - To test one group, use [New], and pass the [Group] to your operations in place of a node.
 //   - To test messages and transactions between groups, use [NewFleet] and [Fleet.Deliver].
 //   - To fire timers, use [Group.Advance]. To run effects, use [Group.Effects] and [Group.RunEffects].
+//     [Group.AdvanceWithEffects] does both.
 //   - To see and retry timers that keep failing, use [Group.FailedTimers] and [Group.RetryTimers].
 //   - To test a deploy, use [Group.Deploy], [NewWithState] or [Group.SetBehavior].
 //   - To read the past, note [Group.Now], call [Group.Advance], and pass [group.AsOf] to a query.
@@ -121,7 +122,7 @@ func begin(t testing.TB, typ group.Type, what string, first func() (group.Machin
 		t.Fatalf("grouptest: %v", err)
 	}
 	g := &Group{
-		t: t, typ: typ, now: firstTime, used: firstTime, watchers: make(map[*watcher]bool),
+		t: t, typ: reveal(t, typ), now: firstTime, used: firstTime, watchers: make(map[*watcher]bool),
 		changed: make(chan struct{}), running: make(map[*timers.Effect]context.CancelFunc), attempts: make(map[*timers.Effect]int),
 		last:    fmt.Sprintf("%s of type %q", what, typ.TypeName()),
 		checked: make(map[string]bool), budget: copiedAtFirst, reported: make(map[string]bool),
@@ -131,6 +132,16 @@ func begin(t testing.TB, typ group.Type, what string, first func() (group.Machin
 		g.checkFirst(first)
 	}
 	return g
+}
+
+// reveal finds the definition inside a wrapped type, as a node does.
+func reveal(t testing.TB, typ group.Type) group.Type {
+	t.Helper()
+	typ, warning := program.Reveal(typ)
+	if warning != "" {
+		t.Log("grouptest:", warning)
+	}
+	return typ
 }
 
 // Now returns the group's time, which commands get in [group.Meta]. Only Advance moves it.

@@ -33,6 +33,7 @@ import (
 // Pin does not see inside a [group.Snapshotter] or a type that encodes itself, and it does not see what commands do.
 func Pin(t testing.TB, typ group.Type, file string) {
 	t.Helper()
+	typ = reveal(t, typ)
 	machine, ok := program.Find[interface{ Schema() typedef.Schema }](typ.NewMachine())
 	if !ok {
 		t.Fatalf("grouptest: type %q has raw machines, whose fields cannot be pinned", typ.TypeName())

@@ -42,6 +42,7 @@ func (g *Group) currentName() string {
 // read the state of a state machine.
 func (g *Group) Deploy(typ group.Type) {
 	g.t.Helper()
+	typ = reveal(g.t, typ)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if typ.TypeName() != g.typ.TypeName() {

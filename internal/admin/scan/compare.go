@@ -164,7 +164,7 @@ func compareState(t group.Type, c edit.Command, m *applier.Moment) (edit.Differe
 	if err != nil {
 		return edit.Difference{}, err
 	}
-	result, refused := machine.Edit(nil, command)
+	result, refused := machine.Edit(nil, command, m != nil && !m.Blank)
 	if refused == nil {
 		d.Result = func() ([]byte, error) { return machine.AppendObject(nil) }
 	}

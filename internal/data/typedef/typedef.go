@@ -16,6 +16,7 @@ import (
 
 // A Definition is the part of a type that has no state. It is safe for concurrent use.
 type Definition interface {
+	Named
 	// Check returns an *Unreadable if this build cannot run a command. rules is as in group.Meta. If strict is true, it also refuses
 	// an argument with fields that the build does not know.
 	Check(command []byte, rules int, strict bool) error
@@ -80,6 +81,10 @@ type Named interface{ TypeName() string }
 // Of returns the Definition that a type is or embeds, or nil. Package group sets it.
 var Of func(Named) Definition
 
+// Reveal returns a type with the machines of a wrapper, the hooks of the types that it embeds, and the given
+// Definition, which may be nil. Package group sets it, and program.Reveal calls it.
+var Reveal func(wrapper Named, found Definition) Named
+
 // A Machine is a machine of such a type.
 type Machine interface {
 	Definition() Definition
@@ -89,7 +94,8 @@ type Machine interface {
 	// AppendObject appends the state, with the fields that LoadObject carries along.
 	AppendObject(dst []byte) ([]byte, error)
 	// Edit runs an encoded edit.Command, and returns as a uvarint how many rows it has left unchanged. After an error, the machine must not be used.
-	Edit(shared *tables.Tx, command []byte) ([]byte, error)
+	// exists says whether a command or edit has succeeded on the object.
+	Edit(shared *tables.Tx, command []byte, exists bool) ([]byte, error)
 	// Renew makes the state what LoadObject would make of the bytes that AppendObject has just written, if there is a quicker way to that.
 	Renew() bool
 	// KeepFields makes the state what it would be after a snapshot of a build whose Definition.Fields are those for which keep returns true.

@@ -159,7 +159,7 @@ func editState(o *object, t Schema, s *Script) (unchanged int, ok bool) {
 	if next.view() == o.view() {
 		return 1, true
 	}
-	if s.Edit.Mode == relation.Insert && (o.log != "" || o.blocked || o.quota > 0) {
+	if s.Edit.Mode == relation.Insert && o.created() {
 		return 0, false
 	}
 	*o = next
