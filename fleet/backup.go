@@ -37,7 +37,8 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 //
 // Until a restore is complete, its groups take no calls and run no timers, effects or hooks, and no group is created that it may still
 // add. Such calls wait. That lasts after a failure too, until the restore is repeated or [Node.AcceptRestore] is called. Then timers whose
-// time is over fire at once, and pending effects run again under their ids.
+// time is over fire at once, and pending effects run again under their ids. The result counts both, also in a dry
+// run. See [group.IdempotencyKeyOf] for how to keep that work from being done twice.
 //
 // If selected groups would bring back a duplicate in a unique global index, the error is [group.ErrDuplicate]. Check
 // for that with [view.RestoreOptions.DryRun] before you remove any group. Restore returns when the global indexes have

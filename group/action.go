@@ -32,8 +32,11 @@ type effect struct {
 // command is committed.
 //
 // fn runs at least once. It is called again, after a pause that grows to about 1 min, until it returns nil or a command cancels it,
-// and also after a change of the leader or a restart. The id is the same in all these calls, and no other effect has it: pass
-// it on to whoever must not act twice. The context ends when the effect is canceled or the node stops leading; two nodes may
+// and also after a change of the leader or a restart. Pass [IdempotencyKeyOf] on to whoever must not act twice. The
+// id is the same in all these calls too, and no other effect has it, but a command that runs again after a restore
+// starts an effect with a new id.
+//
+// The context ends when the effect is canceled or the node stops leading; two nodes may
 // run the same effect for a short time. fn may call groups through the [Caller]. [NameOf] tells it the name of its
 // group, and [AttemptOf] for how long it has tried. [Operation.Finish] hands its result to a command, and
 // [Operation.GiveUp] its failure.
@@ -90,7 +93,7 @@ func (a *effect) setTimeout(d time.Duration) {
 }
 
 // Do starts the action after this command is committed. Call it inside a command, with its Meta. key tells the effects of an
-// action apart: a new one replaces the pending one with the same key.
+// action apart: a new one replaces the pending one with the same key. [IdempotencyKeyOf] is derived from it.
 //
 // A group can have 10 000 pending effects, with 64 MiB of arguments. The error for more is [ErrTooManyPending]. A key has at most
 // 200 bytes.
@@ -122,6 +125,7 @@ func (a *effect) act(ctx context.Context, c Caller, id string, arg []byte) error
 	if err != nil {
 		return err
 	}
+	ctx = context.WithValue(ctx, runningEffect{}, a)
 	if a.timeout == 0 {
 		return a.fn(ctx, c, id, v)
 	}

@@ -39,7 +39,7 @@ func (o *Operation[S, A, R]) GiveUp(arg A) error { return o.core.endEffect(&arg,
 // Finish hands the result of an [Effect] to this command. The function of the effect must return what Finish returns.
 // Its group then removes the effect and runs the command, both in one step.
 //
-//	receipt, err := bank.Charge(ctx, id, cents)
+//	receipt, err := bank.Charge(ctx, group.IdempotencyKeyOf(ctx), cents)
 //	if err != nil {
 //		return err
 //	}

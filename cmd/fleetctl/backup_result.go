@@ -80,5 +80,14 @@ func describeRestored(done *view.Restored, o view.RestoreOptions) string {
 		}
 		text += fmt.Sprintf(format, plural(len(done.Existing), "group"), quote.Line(firstOf(done.Existing, 20)))
 	}
-	return text + textIf(o.PauseEffects && !o.DryRun, "; their effects are paused until fleetctl backup resume-effects")
+	text += textIf(o.PauseEffects && !o.DryRun, "; their effects are paused until fleetctl backup resume-effects")
+	if done.OverdueTimers+done.PendingEffects == 0 {
+		return text
+	}
+	will := "will"
+	if o.DryRun {
+		will = "would"
+	}
+	return fmt.Sprintf("%s\n%s %s fire at once, and %s %s run%s", text, plural(done.OverdueTimers, "overdue timer"), will,
+		plural(done.PendingEffects, "pending effect"), will, textIf(o.PauseEffects, " after the pause"))
 }

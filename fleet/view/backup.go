@@ -107,6 +107,11 @@ type Restored struct {
 	// Unindexed is empty if the global indexes have all restored rows. Otherwise it says why the restore has stopped
 	// waiting for them. They then catch up in the background.
 	Unindexed string `json:"unindexed,omitempty"`
+	// OverdueTimers counts the timers whose time is over, which fire as soon as the restore is complete. PendingEffects
+	// counts the effects and the batches of consumers that run then, unless they are paused, but not those that the timers
+	// will start. All of this work may have been done since the backup. Both cover the groups that Groups counts.
+	OverdueTimers  int `json:"overdue_timers,omitempty"`
+	PendingEffects int `json:"pending_effects,omitempty"`
 }
 
 // RestoredDuplicate is a key of a unique global index that several rows have after a restore.

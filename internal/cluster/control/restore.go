@@ -177,6 +177,7 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 		}
 	}
 	var left leftOut
+	var due workTally
 	var types atomics.Map
 	done, err := restore(func(ctx context.Context, g *backup.Group, state io.Reader) error {
 		name := cmp.Or(o.As, g.Name)
@@ -194,12 +195,19 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 		if err != nil {
 			return err
 		}
+		work, state, err := ctl.dueWorkOf(g, state)
+		if err != nil {
+			return err
+		}
 		if !o.All() && ctl.wouldLackHistory(name, g.Type) { // the policy comes first, since the restore may stop at any point
 			if err := ctl.restoreHistory(ctx, head, g.Type, false); err != nil {
 				return err
 			}
 		}
 		err = ctl.addFrom(ctx, head, g, name, state, o)
+		if err == nil {
+			due.add(work)
+		}
 		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
 			return left.add(backup.ErrAlready, name)
 		}
@@ -211,6 +219,7 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 		return err
 	})
 	done.Groups, done.Already, done.Existing = done.Groups-left.asAdded, done.Already-left.asAlready, slices.Sorted(slices.Values(left.names))
+	due.report(&done)
 	return done, err
 }
 

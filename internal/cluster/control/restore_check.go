@@ -26,6 +26,7 @@ type restoreCheck struct {
 	keys    Rehearsal       // nil if no type has a unique index
 	removed map[string]bool // the groups that a dry run expects the operator to remove first
 	kept    leftOut
+	due     workTally
 }
 
 // look is a backup.Target.
@@ -39,8 +40,16 @@ func (k *restoreCheck) look(_ context.Context, g *backup.Group, state io.Reader)
 		return k.kept.add(nil, name)
 	}
 	state, err := k.firstState(k.head, g, state, *o)
-	if err != nil || k.keys == nil {
+	if err != nil {
 		return err
+	}
+	work, state, err := k.dueWorkOf(g, state)
+	if err != nil {
+		return err
+	}
+	k.due.add(work)
+	if k.keys == nil {
+		return nil
 	}
 	return k.keys.Add(name, g.Type, state)
 }
@@ -112,6 +121,7 @@ func (k *restoreCheck) dryRun(
 		return !exists || g.Lingers()
 	})
 	done.Groups, done.Existing = done.Groups-k.kept.asAdded, slices.Sorted(slices.Values(append(inUse, k.kept.names...)))
+	k.due.report(&done)
 	found, err := k.duplicates(ctx)
 	done.Duplicates, done.DuplicateKeys = found.Duplicates, found.DuplicateKeys
 	return done, err

@@ -51,3 +51,16 @@ func GroupOf(ctx context.Context) string {
 	name, _ := ctx.Value(groupKey{}).(string)
 	return name
 }
+
+type effectKey struct{}
+
+// WithEffectKey returns the context for an effect that a command has started with a key.
+func WithEffectKey(ctx context.Context, key string) context.Context {
+	return context.WithValue(ctx, effectKey{}, key)
+}
+
+// EffectKeyOf returns what WithEffectKey got, or "".
+func EffectKeyOf(ctx context.Context) string {
+	key, _ := ctx.Value(effectKey{}).(string)
+	return key
+}

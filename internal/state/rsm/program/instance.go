@@ -186,5 +186,6 @@ func Act(ctx context.Context, t group.Type, c group.Caller, groupName string, e 
 	if !ok {
 		return fmt.Errorf("type %q has no effects; if its machine wraps another, give it a method Unwrap: %w", t.TypeName(), group.ErrUnknownOperation)
 	}
+	ctx = typedef.WithEffectKey(ctx, e.Key)
 	return machine.Act(typedef.WithGroup(ctx, groupName), c, e.Action, e.ID(), e.Arg)
 }
