@@ -17,10 +17,12 @@ import (
 
 // Send has the group named to run this command, soon after the command that runs now is committed. Call it inside a command of any type, with that
 // command's Meta. The message is applied exactly once, and after those that this group has sent to the same receiver before. It creates its receiver if
-// that type is [OnDemand]. The result is dropped, and an error that the operation returns is only logged; see [Ask].
+// that type is [OnDemand], unless only other commands create its objects: then it fails with [ErrNotFound], see
+// [Operation.Creates]. The result is dropped, and an error that the operation returns is only logged; see [Ask].
 //
-// A message waits while it cannot be delivered: if its receiver does not exist, has no leader, is of another type or lacks the operation, or if it is an
-// object in which the command panics or finds no room. That holds up only the messages to the same receiver. fleetctl shows and cancels them.
+// A message waits while it cannot be delivered: if its receiver has yet to be added, has no leader, is of another type
+// or lacks the operation, or if it is an object in which the command panics or finds no room. That holds up only the
+// messages to the same receiver. fleetctl shows and cancels them.
 //
 // A state machine runs its commands again after a restart. So a build must not change what a command sends to a receiver without a
 // [Definition.Behavior]: a message could be applied twice, or not at all. Objects have no such rule.

@@ -1,117 +1,135 @@
-// Jobs runs work at fixed intervals, on any node of a service. A group of type "schedule" knows what is due when. A timer
-// fires for each job, and an effect puts the job into a queue. Workers on all nodes take jobs from there.
+// Jobs shows background work with a billing service. Each subscription is an object. A timer renews it, an effect
+// charges the card, and Finish hands the receipt back to the object, which then sets the timer for the next period.
 //
-// Each due job is handled at least once, also if nodes fail: a worker that fails leaves its job to another one. The id of the
-// effect is the id of the message, so a repeated effect adds no second message while the first one is in the queue.
+// No period is charged twice, even if a node fails or the fleet is restored from a backup, because the idempotency key
+// of each payment comes from the subscription's own data.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/group/queue"
 )
 
-// Schedule is the state of a group of jobs: how often each runs.
-type Schedule struct{ Every map[string]time.Duration }
-
-// Job is the argument of the command set.
-type Job struct {
-	Name  string
-	Every time.Duration // 0: no longer
+// A Plan says what a customer pays, and how often.
+type Plan struct {
+	Card  string
+	Cents int
+	Every time.Duration
 }
 
-var schedules = group.DefineObject("schedule", func() *Schedule { return &Schedule{Every: map[string]time.Duration{}} }).
+// A Subscription is the state of an object. It never ends, so its name and its idempotency keys are never reused.
+type Subscription struct {
+	Plan     Plan
+	Start    time.Time
+	Status   string // active, canceled or unpaid
+	Paid     int    // periods
+	Declines int    // of the payment for the next period
+	Receipt  string // of the last payment
+}
+
+// maxDeclines is how often a card may be declined for one period.
+const maxDeclines = 3
+
+var subscriptions = group.DefineObject("subscription", func() *Subscription { return new(Subscription) }).
 	OnDemand(group.OnDemand{})
 
-var set = group.CommandWithMeta(schedules, "set", func(m group.Meta, s *Schedule, j Job) (group.None, error) {
-	if j.Every <= 0 {
-		delete(s.Every, j.Name)
-		run.Cancel(m, j.Name)
-		return group.None{}, nil
-	}
-	s.Every[j.Name] = j.Every
-	return group.None{}, run.Schedule(m, j.Name, m.Now().Add(j.Every), j.Name)
-})
+var subscribe = group.CommandWithMeta(subscriptions, "subscribe",
+	func(m group.Meta, s *Subscription, p Plan) (group.None, error) {
+		if p.Cents <= 0 || p.Every <= 0 {
+			return group.None{}, errors.New("a plan needs a price and a period")
+		}
+		s.Plan, s.Start, s.Status = p, m.Now(), "active"
+		return group.None{}, renew.Schedule(m, "next", s.Start)
+	}).CreatesNew()
 
-// enqueue calls another group, which a command must not do itself.
-var enqueue = group.Effect(schedules, "enqueue", func(ctx context.Context, c group.Caller, id, job string) error {
-	_, err := queue.Push.Call(ctx, c, "work", queue.PushArgument{ID: id, Body: job})
-	return err
-})
-
-// run is the command of the timers. It sets the next timer of its job, and so refers to itself: it gets its value in init.
-var run *group.Operation[Schedule, string, group.None]
+// renew is the command of the timer. It leads to commands that schedule it again, so it gets its value in init.
+var renew *group.Operation0[Subscription, group.None]
 
 func init() {
-	run = group.CommandWithMeta(schedules, "run", func(m group.Meta, s *Schedule, job string) (group.None, error) {
-		if err := run.Schedule(m, job, m.Now().Add(s.Every[job]), job); err != nil {
-			return group.None{}, err
-		}
-		return group.None{}, enqueue.Do(m, fmt.Sprint(job, " at ", m.Time), job)
+	renew = group.Command0WithMeta(subscriptions, "renew", func(m group.Meta, s *Subscription) (group.None, error) {
+		// If this timer fires again after a restore, the key is the same. Another try after a decline needs a new key,
+		// or the provider would only repeat its answer.
+		key := fmt.Sprintf("period %d, try %d", s.Paid+1, s.Declines+1)
+		return group.None{}, charge.Do(m, key, s.Plan)
 	})
 }
 
-// work handles the jobs in the queue until ctx ends.
-func work(ctx context.Context, node *fleet.Node, handle func(job string)) {
-	for ctx.Err() == nil {
-		got, err := queue.Receive.Call(ctx, node, "work", queue.ReceiveArgument{Max: 10})
-		if err != nil {
-			log.Print(err)
-			time.Sleep(time.Second)
-			continue
-		}
-		for _, m := range got.Messages {
-			handle(m.Body)
-			// Also when ctx has ended: otherwise another worker does the job again.
-			if _, err := queue.Ack.Call(context.WithoutCancel(ctx), node, "work", queue.AckArgument{Receipt: m.Receipt}); err != nil {
-				log.Print(err)
-			}
-		}
-		if len(got.Messages) == 0 {
-			awaitJobs(ctx, node)
-		}
+// charge calls the payment provider, which a command must not do itself.
+var charge = group.Effect(subscriptions, "charge", func(ctx context.Context, _ group.Caller, _ string, p Plan) error {
+	receipt, err := payments.Charge(ctx, group.IdempotencyKeyOf(ctx), p.Card, p.Cents)
+	switch {
+	case errors.Is(err, errDeclined):
+		return declined.GiveUp()
+	case err != nil:
+		return err // the card may have been charged, so the fleet tries again with the same key
 	}
-}
+	return paid.Finish(receipt)
+}).Timeout(10 * time.Second)
 
-// awaitJobs returns when there may be something to receive.
-func awaitJobs(ctx context.Context, node *fleet.Node) {
-	for stats, err := range queue.Stats.Watch(ctx, node, "work") {
-		if err != nil || stats.Ready > 0 {
-			return
+var paid = group.CommandWithMeta(subscriptions, "paid",
+	func(m group.Meta, s *Subscription, receipt string) (group.None, error) {
+		s.Paid, s.Declines, s.Receipt = s.Paid+1, 0, receipt
+		if s.Status != "active" {
+			return group.None{}, nil
 		}
-	}
-}
+		// Counting from the start keeps a late payment from moving the later ones.
+		return group.None{}, renew.Schedule(m, "next", s.Start.Add(time.Duration(s.Paid)*s.Plan.Every))
+	})
+
+var declined = group.Command0WithMeta(subscriptions, "declined",
+	func(m group.Meta, s *Subscription) (group.None, error) {
+		s.Declines++
+		switch {
+		case s.Status != "active":
+		case s.Declines == maxDeclines:
+			s.Status = "unpaid"
+		default:
+			return group.None{}, renew.Schedule(m, "next", m.Now().Add(s.Plan.Every/10))
+		}
+		return group.None{}, nil
+	})
+
+// cancel stops the renewals. It leaves a pending payment alone, because the card may have been charged already.
+var cancel = group.Command0WithMeta(subscriptions, "cancel", func(m group.Meta, s *Subscription) (group.None, error) {
+	s.Status = "canceled"
+	renew.Cancel(m, "next")
+	return group.None{}, nil
+})
+
+var show = group.Query0(subscriptions, "show", func(s *Subscription) (Subscription, error) { return *s, nil })
 
 func main() {
-	if err := try(context.Background(), 10); err != nil {
+	if err := try(context.Background(), time.Second); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// try runs two jobs until so many were handled.
-func try(ctx context.Context, count int) error {
-	node, err := fleet.Activate(ctx, "home", fleet.Config{InMemory: true, Local: true, Types: []group.Type{schedules, queue.Type}})
+// try follows a subscription for three periods, and then cancels it.
+func try(ctx context.Context, period time.Duration) error {
+	node, err := fleet.Activate(ctx, "home", fleet.Config{InMemory: true, Local: true, Types: []group.Type{subscriptions}})
 	if err != nil {
 		return err
 	}
 	defer node.Close()
-	for _, j := range []Job{{"report", time.Second}, {"cleanup", 300 * time.Millisecond}} {
-		if _, err := set.Call(ctx, node, "nightly", j); err != nil {
+	const name = "subscription/1"
+	if _, err := subscribe.Call(ctx, node, name, Plan{Card: "4242", Cents: 900, Every: period}); err != nil {
+		return err
+	}
+	for s, err := range show.Watch(ctx, node, name) {
+		if err != nil {
 			return err
 		}
-	}
-	ctx, done := context.WithCancel(ctx)
-	defer done()
-	work(ctx, node, func(job string) {
-		fmt.Println(job)
-		if count--; count == 0 {
-			done()
+		fmt.Printf("%s, periods paid: %d, last receipt: %q\n", s.Status, s.Paid, s.Receipt)
+		if s.Paid >= 3 {
+			break
 		}
-	})
-	return nil
+	}
+	_, err = cancel.Call(ctx, node, name)
+	return err
 }
