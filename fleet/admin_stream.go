@@ -40,7 +40,9 @@ func (n adminNode) OpenSession(ctx context.Context, q *callstream.Request) (sess
 	return session, count, err
 }
 
-func (n adminNode) SessionCommand(ctx context.Context, q *callstream.Request) (result []byte, renew bool, err error) {
+func (n adminNode) SessionCommand(
+	ctx context.Context, q *callstream.Request,
+) (result []byte, renew callstream.Renewal, err error) {
 	began := n.exec.Now()
 	var place admission.Slot
 	var repeats []group.CallOption
@@ -50,7 +52,7 @@ func (n adminNode) SessionCommand(ctx context.Context, q *callstream.Request) (r
 	if place, err = n.admit(ctx, began, "command", q.Name, repeats, &n.metrics.Command); err == nil {
 		result, renew, err = n.router.SessionCommand(ctx, began, q)
 		n.metrics.Command.Observe(n.leave(&place, began, err), err)
-		if !renew { // else the client sends it again at once
+		if !renew.Needed { // else the client sends it again at once
 			n.outcomes.Count(q.Name, began, err)
 			n.countCaller(q.Name, &q.Options, err)
 		}

@@ -66,6 +66,8 @@ type call struct {
 	timeouts int   // attempts that have used up their time
 	node     *node // of the last attempt, if that has failed
 	last     error // of that attempt
+
+	created bool // a node has created the group for this command, so the object must not stay if the command fails
 }
 
 func (c *Client) newCall(op string, verb callstream.Verb, name string, body []byte, opts []group.CallOption) *call {

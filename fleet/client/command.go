@@ -143,6 +143,7 @@ func (k *call) inSession(ctx context.Context) ([]byte, error) {
 			groups.done(s, q.Sequence)
 			return a.Body, nil
 		case step == attempts.Renew:
+			k.created = k.created || (a != nil && a.Session.Created)
 			groups.renew(s, q.Sequence, errors.Is(err, group.ErrSessionExpired))
 			k.last = errors.New(err.Error()) // not the error of the call, so it must not match
 			if err = k.pause(ctx); err == nil {
@@ -159,12 +160,12 @@ func (k *call) inSession(ctx context.Context) ([]byte, error) {
 
 // takeID gives the request an id. If the client has no session with the group, one call asks for it, and the others wait.
 func (k *call) takeID(ctx context.Context) (*session, error) {
-	groups, q, created := k.client.groups, &k.request, false
+	groups, q := k.client.groups, &k.request
 	for waited := false; ; waited = true {
 		s, opening, opens, err := groups.begin(k.entry, q)
 		switch {
 		case opening == nil:
-			q.Session.Created = created
+			q.Session.Created = k.created
 			return s, err
 		case opens:
 			open := *q
@@ -174,7 +175,7 @@ func (k *call) takeID(ctx context.Context) (*session, error) {
 			opener := attempts.Begin(attempts.Plan{Safeguard: attempts.Harmless})
 			a, step, err := k.send(ctx, &open, &opener)
 			if err == nil {
-				got, created = a.Session, a.Session.Created
+				got, k.created = a.Session, k.created || a.Session.Created
 			} else if step == attempts.Final {
 				final = err
 				k.attempts.On(attempts.RefusedForGood)

@@ -60,7 +60,7 @@ type Backend interface {
 
 	// These answer the requests of clients with the same verbs, and count them as calls of the node.
 	OpenSession(ctx context.Context, q *callstream.Request) (session callstream.Session, count uint64, err error)
-	SessionCommand(ctx context.Context, q *callstream.Request) (result []byte, renew bool, err error)
+	SessionCommand(ctx context.Context, q *callstream.Request) (result []byte, renew callstream.Renewal, err error)
 	Transact(ctx context.Context, q *callstream.Request) ([]byte, error)
 
 	httpapi.Indexer

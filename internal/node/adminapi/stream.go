@@ -40,7 +40,7 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 		return a
 	}
 	var err error
-	renew := false
+	var renew callstream.Renewal
 	q.Options.Token = httpapi.TokenOf(ctx)
 	switch q.Verb {
 	case callstream.Command:
@@ -62,7 +62,7 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 	}
 	if err != nil {
 		a.Failure = n.failure(q, err)
-		a.Failure.Renew = renew
+		a.Failure.Renew, a.Session.Created = renew.Needed, renew.Created
 		// With an ID, the router has begun in doubt, so any outcome that it is sure of holds for all attempts.
 		sharesID := q.Proposed && q.Safeguard() != attempts.Key
 		definite := a.Failure.Outcome != group.Unknown && !n.cannotCreate(q, err)

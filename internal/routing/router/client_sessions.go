@@ -63,14 +63,18 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 		if errors.Is(err, protocol.ErrDormant) {
 			create = r.Groups.Revive
 		}
-		if s.Created, err = create(ctx, q.Name, o.Type, o.OnDemand); err != nil || ctx.Err() != nil {
+		created, err := create(ctx, q.Name, o.Type, o.OnDemand)
+		if err != nil || ctx.Err() != nil {
 			return s, 0, cmp.Or(ctx.Err(), err)
 		}
+		s.Created = s.Created || created
 	}
 }
 
-// SessionCommand answers callstream.SessionCommand. For renew, see callstream.Failure.
-func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstream.Request) (result []byte, renew bool, err error) {
+// SessionCommand answers callstream.SessionCommand.
+func (r *Router) SessionCommand(
+	ctx context.Context, began time.Time, q *callstream.Request,
+) (result []byte, renew callstream.Renewal, err error) {
 	g, id := q.Session.Group, q.CommandID()
 	c := commandCall{
 		router: r, name: q.Name, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec, began: began},
@@ -103,7 +107,8 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		end = c.run(ctx, &o)
 		r.noteRetries(began, q.Name, q.Body, &o, ending{timing.Command, nil, c.tries, c.delayed(began), end.err})
 	}
-	if renew = end.step == attempts.HandBack; renew {
+	if end.step == attempts.HandBack {
+		renew = callstream.Renewal{Needed: true, Created: c.created} // the client's next request must discard it
 		r.ForgetRoute(q.Name, g)
 	} else {
 		c.discardEmpty(ctx, &o, end.err)

@@ -149,7 +149,8 @@ func (c *commandCall) create(ctx context.Context, o *calloption.Options, step at
 	if step == attempts.Wake {
 		return c.wake(ctx, o)
 	}
-	c.created, err = c.router.Groups.Create(ctx, c.name, o.Type, o.OnDemand)
+	created, err := c.router.Groups.Create(ctx, c.name, o.Type, o.OnDemand)
+	c.created = c.created || created           // an old route may have hidden the group that an earlier round has created
 	if !errors.Is(err, errortable.ErrLocked) { // while a rewind holds up the creation, the pauses grow
 		c.rounds, c.backoff.past = 0, 0
 	}
@@ -163,9 +164,10 @@ func (c *commandCall) wake(ctx context.Context, o *calloption.Options) (err erro
 			return err
 		}
 	}
-	c.created, err = c.router.Groups.Revive(ctx, c.name, o.Type, o.OnDemand)
+	created, err := c.router.Groups.Revive(ctx, c.name, o.Type, o.OnDemand)
+	c.created = c.created || created
 	if err == nil {
-		c.backoff.revived(c.rounds, c.created)
+		c.backoff.revived(c.rounds, created)
 	}
 	c.resumed = c.router.Exec.Now()
 	return err

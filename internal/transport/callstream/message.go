@@ -162,12 +162,18 @@ func (s *Session) fields(c *coder) {
 	c.flag(&s.Created)
 }
 
+// A Renewal is what a node knows when it hands a SessionCommand back, so that the client opens another session.
+type Renewal struct {
+	Needed  bool // travels as Failure.Renew
+	Created bool // the command has had a group created for its name; travels as Answer.Session.Created
+}
+
 // Answer is a message from a node. Without a Failure or a Beat it is a success.
 type Answer struct {
 	Number  uint64       // of the request; 0 for a Beat
 	Leader  ident.NodeID // of the group, as far as the node knows; 0 if it does not
 	Body    []byte
-	Session Session  // for Open
+	Session Session  // for Open; see also Renewal
 	Count   uint64   // for Open and with a Beat: the fleet's clock in CountUnits, 0 if the node is not sure
 	Names   []string // for List
 	Failure *Failure
