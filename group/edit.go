@@ -39,7 +39,7 @@ func (d *definition) EditForm(c *edit.Command) (edit.Form, error) {
 }
 
 // Edit implements typedef.Machine.
-func (m *stateMachine) Edit(shared *tables.Tx, command []byte, exists bool) ([]byte, error) {
+func (m *stateMachine) Edit(shared *tables.Tx, command []byte, unset *bool) ([]byte, error) {
 	c, err := edit.Decode(command)
 	if err != nil {
 		return nil, err
@@ -49,7 +49,11 @@ func (m *stateMachine) Edit(shared *tables.Tx, command []byte, exists bool) ([]b
 		return nil, err
 	}
 	m.state = m.current()
-	change := func(cells []relation.Value) (bool, error) { return m.editState(f, cells, exists) }
+	change := func(cells []relation.Value) (bool, error) {
+		wasUnset := *unset
+		*unset = f.Mode == relation.Delete
+		return m.editState(f, cells, wasUnset)
+	}
 	if d := m.definition; c.Source != "" {
 		tx := d.beginTables(shared, false)
 		defer tx.Close()
@@ -67,7 +71,7 @@ func (m *stateMachine) Edit(shared *tables.Tx, command []byte, exists bool) ([]b
 }
 
 // editState reports whether the state was already as the cells say.
-func (m *stateMachine) editState(f edit.Form, cells []relation.Value, exists bool) (same bool, err error) {
+func (m *stateMachine) editState(f edit.Form, cells []relation.Value, unset bool) (same bool, err error) {
 	state, first := reflect.ValueOf(m.state).Elem(), m.definition.state.construct()
 	before, err := f.Expect(state)
 	if err != nil {
@@ -89,7 +93,8 @@ func (m *stateMachine) editState(f edit.Form, cells []relation.Value, exists boo
 	if err == nil {
 		same, err = f.Merge(state, before, cells, defaults)
 	}
-	if err == nil && !same && f.Mode == relation.Insert && exists {
+	absent := unset && bytes.Equal(before, blank) // a rewind may have brought a deleted state back
+	if err == nil && !same && f.Mode == relation.Insert && !absent {
 		err = edit.ErrTaken
 	}
 	return same, err

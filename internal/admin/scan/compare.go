@@ -164,7 +164,7 @@ func compareState(t group.Type, c edit.Command, m *applier.Moment) (edit.Differe
 	if err != nil {
 		return edit.Difference{}, err
 	}
-	result, refused := machine.Edit(nil, command, m != nil && !m.Blank)
+	result, refused := machine.Edit(nil, command, new(m == nil || m.StateUnset))
 	if refused == nil {
 		d.Result = func() ([]byte, error) { return machine.AppendObject(nil) }
 	}

@@ -156,6 +156,8 @@ const (
 
 // The features of release 8.
 const (
+	// The ledger of an object says whether only edits have touched it since it was created or lost its state.
+	UnsetStates Feature = Release8
 	// A recovered catalog gives a name to its newest group, also if that was restored or recovered.
 	NewestLives Feature = Release8
 	// The entry that adopts or renames a group retires the layouts of its type's global indexes.

@@ -94,8 +94,8 @@ type Machine interface {
 	// AppendObject appends the state, with the fields that LoadObject carries along.
 	AppendObject(dst []byte) ([]byte, error)
 	// Edit runs an encoded edit.Command, and returns as a uvarint how many rows it has left unchanged. After an error, the machine must not be used.
-	// exists says whether a command or edit has succeeded on the object.
-	Edit(shared *tables.Tx, command []byte, exists bool) ([]byte, error)
+	// unset says whether an insert may take the state for absent, and Edit updates it.
+	Edit(shared *tables.Tx, command []byte, unset *bool) ([]byte, error)
 	// Renew makes the state what LoadObject would make of the bytes that AppendObject has just written, if there is a quicker way to that.
 	Renew() bool
 	// KeepFields makes the state what it would be after a snapshot of a build whose Definition.Fields are those for which keep returns true.

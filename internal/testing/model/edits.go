@@ -93,6 +93,8 @@ func (g *generator) newEdit(n Name, stored map[Name][]Row) *Call {
 	case g.chance(20):
 		if t.LogInRow {
 			e.Mode = relation.Delete
+		} else if g.Release5 && e.Mode == relation.Insert { // older releases do not record that a state is unset
+			e.Mode = relation.Replace
 		}
 	case len(stored[n]) > 0 && g.chance(25):
 		e.Expect = new(pick(g.Rand, stored[n]...))
@@ -156,10 +158,12 @@ func editState(o *object, t Schema, s *Script) (unchanged int, ok bool) {
 	if !t.LogInRow {
 		next.log = when(s.Edit.Mode != relation.Delete, "%s", editedLog(s))
 	}
+	next.hasState = s.Edit.Mode != relation.Delete
 	if next.view() == o.view() {
+		o.hasState = next.hasState
 		return 1, true
 	}
-	if s.Edit.Mode == relation.Insert && o.created() {
+	if s.Edit.Mode == relation.Insert && o.hasState {
 		return 0, false
 	}
 	*o = next

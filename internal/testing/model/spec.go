@@ -30,6 +30,7 @@ type object struct {
 	failed  []timer       // they have used up their tries, and do not keep the group alive
 	used    time.Duration // at this time or later
 
+	hasState bool      // a command or an edit has set the state, and no edit has deleted it since
 	contents *contents // nil until a command has succeeded
 
 	// These outlast the group.
@@ -136,6 +137,7 @@ func (m *model) apply(w *world, n Name, s *Script, note string, at time.Duration
 		return failure, "", false
 	}
 	o.exists, o.used, o.shape, o.log = true, max(o.used, at), m.written(n, o.shape), entry(o.log, s.ID, note)
+	o.hasState = true
 	m.write(o, m.types[n.kind()].Schema, s)
 	if s.has(bump) && o.quota > 0 {
 		o.quota++

@@ -36,7 +36,7 @@ func (w *world) identity() string {
 		o := &w.groups[n]
 		b = b.add(int64(o.quota), int64(o.shape), int64(o.used), int64(len(o.timers)), int64(len(o.keys)), int64(len(o.watcher.unseen)))
 		b = b.text(o.log, o.exists, o.blocked, o.ended, o.visited).text(string(o.watcher.seen), o.watcher.on, o.watcher.attached)
-		b = b.text(o.edits).add(int64(len(o.former)))
+		b = b.text(o.edits, o.hasState).add(int64(len(o.former)))
 		for _, c := range o.former {
 			b = b.add(int64(c.sum))
 		}

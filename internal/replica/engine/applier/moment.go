@@ -35,8 +35,8 @@ type Moment struct {
 	LastEdit uint64
 	// IsCopy says that the object was restored under another name, so it is in no global index.
 	IsCopy bool
-	// Blank says that it is an object on which no command has succeeded.
-	Blank bool
+	// StateUnset says that an insert would take the state for absent.
+	StateUnset bool
 
 	pinned *rows.Memory
 	write  func(io.Writer) error
@@ -88,7 +88,8 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 			return nil, history.ErrAbsent
 		}
 		defer sn.a.guard.slot.Wait()
-		m = &Moment{pinned: s.Object.PinnedRows(), IsCopy: s.Ledger.IsCopy(s.Name), Blank: s.Object.Blank()}
+		m = &Moment{pinned: s.Object.PinnedRows(), IsCopy: s.Ledger.IsCopy(s.Name)}
+		m.StateUnset = s.Object.Blank() || s.Ledger.StateUnset()
 		m.Rows = timeline.Shown(m.pinned)
 		if want.EditKey != "" {
 			m.LastEdit = keys.LastEdit(&s.Ledger, want.EditKey)

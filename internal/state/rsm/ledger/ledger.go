@@ -38,6 +38,7 @@ const (
 	CounterReported = "\x00r" // see lifecycle.Unreported
 	CounterFrozen   = "\x00f" // see Frozen
 	CounterAsker    = "\x00a" // see package messages. It needs feature.Identities
+	CounterUnset    = "\x00u" // see StateUnset
 	IndexesKey      = "\x00i" // no counter: see package indexing
 	CopyKey         = "\x00c" // no counter: the name of the object of which this one is a copy, until it ends. Both need feature.GlobalIndexes
 	ownerKey        = "\x00o" // no counter: the name under which other groups know this one
@@ -229,6 +230,10 @@ func (l *Ledger) Dormant() bool { return l.Used() && l.dormant }
 
 // Frozen reports whether a rewind holds the object.
 func (l *Ledger) Frozen() bool { return l.Used() && l.frozen }
+
+// StateUnset reports whether an edit has deleted the object's state, or created the object without one, and nothing has
+// set the state since. It needs feature.UnsetStates.
+func (l *Ledger) StateUnset() bool { return l.Used() && l.Get(CounterUnset) != nil }
 
 // IsCopy reports whether the object with a name was restored from another one, and so stays outside all global indexes.
 func (l *Ledger) IsCopy(name string) bool {

@@ -73,6 +73,7 @@ func (l *Ledger) Read(section []byte, name string, another bool) (copied bool, e
 func (l *Ledger) Join(old *Ledger) {
 	horizon := max(l.Number(CounterHorizon), old.Number(CounterHorizon))
 	asker := l.Get(CounterAsker)
+	unset := l.Get(CounterUnset) // it belongs to the state, which is that of l
 	for r := (binfmt.Reader{Rest: old.AppendTo(nil)}); len(r.Rest) > 0; {
 		l.Put(r.Text(), r.Bytes())
 	}
@@ -80,6 +81,7 @@ func (l *Ledger) Join(old *Ledger) {
 		l.Put(counter, nil)
 	}
 	l.Put(CounterAsker, asker)
+	l.Put(CounterUnset, unset)
 	if horizon != 0 {
 		l.Put(CounterHorizon, binfmt.AppendNumbers(nil, horizon))
 	}

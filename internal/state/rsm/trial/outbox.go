@@ -6,6 +6,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
@@ -14,10 +15,11 @@ import (
 // A Trial is the outbox.Outbox of its commands, and the logentry.Target of a lock that is committed. Each method makes its change, adds the request
 // with which members will repeat it, and adds its undo.
 
-// PutRecord implements ledger.Sink. A lock holds back only the messages, which get their records when it is committed.
+// PutRecord implements ledger.Sink. A lock holds back no record but that of an unset state. Its messages get their
+// records when it is committed.
 func (t *Trial) PutRecord(key string, value []byte) {
 	t.undo = append(t.undo, t.State.Ledger.Try(key, value))
-	if !t.holding {
+	if !t.holding || key == ledger.CounterUnset {
 		t.requests.PutRecord(key, value)
 	}
 }

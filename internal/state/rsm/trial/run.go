@@ -60,9 +60,10 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 	}
 	meta, before := program.WithCommand(t.Meta, typedef.Command{Outbox: t.outbox, Strict: true, Tables: t.access()}), t.Mark()
 	typedef.SetView(&meta, typedef.View{Blank: len(t.data) == 0})
-	if command.Edit { // it passes no wrapper, since that knows only the type's operations
-		result, err = work.Typed.Edit(t.access(), command.Body, len(t.data) > 0)
+	if command.Edit {
+		result, err = t.edit(work.Typed, command.Body)
 	} else {
+		t.noteUnset(false)
 		result, err = work.Run(&meta, command.Body, t.outbox)
 	}
 	t.noteReliance(before, err != nil)

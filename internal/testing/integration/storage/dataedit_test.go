@@ -80,9 +80,7 @@ func TestModesOfStates(t *testing.T) {
 		{relation.Replace, change("b", postRow{absent, 3}), changed, "{new 3}"},
 		{relation.Delete, change("b", postRow{absent, absent}), changed, "{new 0}"},
 		{relation.Delete, change("b", postRow{absent, absent}), unchanged, "{new 0}"},
-		{relation.Insert, change("b", postRow{"t", 4}), "exists already", "{new 0}"}, // although its state is a new one's
-		{relation.Insert, change("b", postRow{"new", 0}), unchanged, "{new 0}"},
-		{relation.Replace, change("b", postRow{"t", 4}), changed, "{t 4}"},
+		{relation.Insert, change("b", postRow{"t", 4}), changed, "{t 4}"},
 	} {
 		r.edit(0, editOf(states, c.mode, "", c.change), c.want)
 		r.shows(b.show.Call, "b", c.result+" [{1 a x}] 1")
