@@ -72,8 +72,7 @@ func (l *Ledger) Read(section []byte, name string, another bool) (copied bool, e
 // Join adds the records of a dormant group, but not its life. Where both have one, the dormant group's is the later one.
 func (l *Ledger) Join(old *Ledger) {
 	horizon := max(l.Number(CounterHorizon), old.Number(CounterHorizon))
-	asker := l.Get(CounterAsker)
-	unset := l.Get(CounterUnset) // it belongs to the state, which is that of l
+	asker, unset := l.Get(CounterAsker), l.Get(CounterUnset) // they belong to the object, which is that of l
 	for r := (binfmt.Reader{Rest: old.AppendTo(nil)}); len(r.Rest) > 0; {
 		l.Put(r.Text(), r.Bytes())
 	}
