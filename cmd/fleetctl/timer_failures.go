@@ -22,7 +22,7 @@ func failureNote(f *view.TimerFailure) string {
 }
 
 func failedTimersGrid(all []view.Timer) *grid {
-	g := &grid{header: []string{"FAILED TIMER", "KEY", "SINCE", "LAST ERROR"}}
+	g := &grid{header: []string{"OPERATION", "KEY", "SINCE", "LAST ERROR"}}
 	for _, t := range all {
 		if t.Failure != nil {
 			g.add(t.Operation, t.Key, moment(t.Failure.Since), t.Failure.Error)

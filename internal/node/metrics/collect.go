@@ -3,6 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/base/version"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
@@ -29,6 +30,7 @@ type Sources struct {
 	Eraser       *erase.Eraser
 	Indexes      *indexes.Service
 	Inspector    *diagnostics.Inspector
+	Types        []group.Type
 	MemberMemory int64
 	InMemory     bool
 }
@@ -78,6 +80,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	collectBackups(m.Backups, to)
 	collectPending(m.Reports, m.Effects, to)
+	collectFailedTimers(m.Reports, m.Types, to)
 	m.collectLedgers(to)
 	m.collectFunctions(to)
 	m.collectTables(to)

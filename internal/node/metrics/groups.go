@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -27,12 +28,15 @@ var (
 )
 
 // collectFailedTimers collects the metrics of timers that keep failing. They include unloaded objects.
-func collectFailedTimers(reports *engine.Reports, to chan<- prometheus.Metric) {
+func collectFailedTimers(reports *engine.Reports, types []group.Type, to chan<- prometheus.Metric) {
 	for cause := range trouble.LossCauses {
 		lost := float64(reports.LostTimers(cause))
 		to <- prometheus.MustNewConstMetric(timersLost, prometheus.CounterValue, lost, cause.String())
 	}
 	failing, failed := make(map[string]int), make(map[string]int)
+	for _, t := range types { // a healthy type shows 0, so that a graph has no gaps
+		failing[t.TypeName()], failed[t.TypeName()] = 0, 0
+	}
 	for _, t := range reports.TimerTroubles() {
 		failing[t.Type] += t.Failing.Timers
 		failed[t.Type] += t.Failed.Timers
@@ -50,7 +54,6 @@ func collectFailedTimers(reports *engine.Reports, to chan<- prometheus.Metric) {
 // collectPending collects the metrics of effects and timers.
 func collectPending(reports *engine.Reports, runner *effects.Runner, to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(timerFailures, prometheus.CounterValue, float64(reports.FailedTimers()))
-	collectFailedTimers(reports, to)
 	for _, b := range runner.Backlogs() {
 		add := func(d *prometheus.Desc, kind prometheus.ValueType, v float64) {
 			if m, err := prometheus.NewConstMetric(d, kind, v, b.Action.Type, b.Action.Name); err == nil { // a name may not be UTF-8

@@ -187,10 +187,10 @@ func TestTheFleetRejectsACallAlikeInEveryWay(t *testing.T) {
 	}
 	types := map[string]group.Type{"saving": s, "plain": plain, "scarce": scarce}
 	for want, o := range map[error]httpapi.Operation{
-		group.ErrNoGroup:          {Type: "plain", Group: "nobody", Name: write.Name(), Argument: []byte(`""`)},
-		group.ErrWrongType:        {Type: "plain", Group: "ann", Name: write.Name(), Argument: []byte(`""`)},
-		group.ErrCommandTooLarge:  {Type: "plain", Group: "note", Name: write.Name(), Argument: []byte(huge)},
-		group.ErrInvalidArgument:  {Type: "plain", Group: "note", Name: write.Name(), Argument: []byte("1")},
+		group.ErrNoGroup:          {Type: "plain", Group: "nobody", Name: "write", Argument: []byte(`""`)},
+		group.ErrWrongType:        {Type: "plain", Group: "ann", Name: "write", Argument: []byte(`""`)},
+		group.ErrCommandTooLarge:  {Type: "plain", Group: "note", Name: "write", Argument: []byte(huge)},
+		group.ErrInvalidArgument:  {Type: "plain", Group: "note", Name: "write", Argument: []byte("1")},
 		group.ErrUnknownOperation: {Type: "plain", Group: "note", Name: "erase"},
 		group.ErrTooManyGroups:    {Type: "scarce", Group: "two", Name: "touch"},
 		group.ErrNotFound:         {Type: "saving", Group: "bob", Name: "credit", Argument: []byte("1")},
