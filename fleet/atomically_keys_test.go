@@ -86,6 +86,21 @@ func TestAKeyStoresTheDuplicateOfListedSteps(t *testing.T) {
 	})
 }
 
+// The last step would succeed if the one that frees its key had run, so it is not to blame.
+func TestAFailedMoveReportsTheStepThatHasStoppedIt(t *testing.T) {
+	onBothFleets(t, func(r clubRig) {
+		r.Must(r.Adds("m", 1, "ann"))
+		r.Must(r.Adds("z", 1, "bob"))
+		for _, failing := range []string{"c", "m"} {
+			err := group.Transact(r.Ctx, r.Via, r.Put.On(failing, clubMember{ID: 2, Email: "bob"}), r.Leave.On("m", 1),
+				r.Put.On("a", clubMember{ID: 1, Email: "ann"}))
+			if step, is := errors.AsType[*group.StepError](err); !is || step.Step != 0 {
+				r.Fatalf("got %v, want the failure of the first step, in %q", err, failing)
+			}
+		}
+	})
+}
+
 // Each function observes a key, which changes before the function returns. It must run again, whether it commits or
 // not.
 func TestAFunctionRunsAgainIfAKeyHasChanged(t *testing.T) {

@@ -99,6 +99,21 @@ func (a *Attempt) newlyTaken(
 	return taken, nil
 }
 
+// InTheWay returns the objects that have the keys which the last call was refused.
+func (a *Attempt) InTheWay() (owners []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	last := &a.steps[len(a.steps)-1]
+	for _, x := range a.keys.indexes {
+		for _, key := range last.Refused {
+			if k := x.byKey[key.Key]; k != nil && x.typeName == last.Type && x.shape.Name == key.Index {
+				owners = append(owners, a.keys.ownersNow(k)...)
+			}
+		}
+	}
+	return owners
+}
+
 // findOwners asks an index about keys. A key keeps its first answer, so that all calls of the attempt agree.
 func (a *Attempt) findOwners(ctx context.Context, x *uniqueIndex, keys []*uniqueKey, forLookup bool) error {
 	in := globalindex.IndexFacts{

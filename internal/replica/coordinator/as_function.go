@@ -71,24 +71,32 @@ func runAsFunction(ctx context.Context, p TrialPoster, listed submission) (typed
 }
 
 // call is the function. After a failure it goes on with the groups of earlier names, since the first failure by name
-// counts.
+// counts. But a step may fail only because one that has failed or was skipped has not freed a key, so such a failure
+// does not count.
 func (s *standIn) call(ctx context.Context, a *txfunc.Attempt) (outcome []byte, err error) {
 	s.askedKey = false
 	results, failedIn := make([][]byte, len(s.listed.steps)), ""
+	stopped := make(map[string]bool) // the groups with a step that has failed or was skipped
 	for i, step := range s.listed.steps {
-		if failedIn != "" && step.Group >= failedIn {
+		if stopped[step.Group] || failedIn != "" && step.Group > failedIn {
+			stopped[step.Group] = true
 			continue
 		}
 		answer, err := a.Call(ctx, txfunc.Object{Name: step.Group, Type: step.Type}, step.Query, step.Body)
 		if err != nil {
 			return nil, err
 		}
-		if results[i] = answer.Result; answer.Status == typedef.Failed {
-			if s.outcome, err = typedef.OutcomeFormat.Decode(answer.Result); err != nil {
-				return nil, err
-			}
-			s.outcome.Step, failedIn = i, step.Group
+		if results[i] = answer.Result; answer.Status != typedef.Failed {
+			continue
 		}
+		follows := slices.ContainsFunc(a.InTheWay(), func(owner string) bool { return stopped[owner] })
+		if stopped[step.Group] = true; follows {
+			continue
+		}
+		if s.outcome, err = typedef.OutcomeFormat.Decode(answer.Result); err != nil {
+			return nil, err
+		}
+		s.outcome.Step, failedIn = i, step.Group
 	}
 	if failedIn == "" {
 		s.outcome = transaction.SummarizeResults(results)
