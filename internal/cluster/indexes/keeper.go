@@ -131,6 +131,7 @@ type keeper struct {
 
 	seen          uint64 // the index of the catalog up to which it has looked at changed groups
 	ended, loaded bool   // an object may have ended since the last sweep, or begun with a state since the last visit
+	unvisited     bool   // a build must wait for an object that has begun with a state
 	inspected     int64  // monotonic time
 
 	sweeping sync.Mutex // is held while a sweep runs, and guards the fields below
@@ -281,7 +282,7 @@ func (k *keeper) sweepEnded(c *catalog.Machine, t target) {
 // visitLoaded indexes the objects that have begun with rows, as after a restore or a recovery. They would otherwise wait for their first command.
 // It returns the next globalindex.Index.Seen.
 func (k *keeper) visitLoaded(ctx context.Context, c *catalog.Machine, x *globalindex.Index) (ident.GroupID, error) {
-	if !k.loaded {
+	if k.unvisited = false; !k.loaded {
 		return x.Seen, nil
 	}
 	seen := c.NextGroup()
@@ -295,12 +296,21 @@ func (k *keeper) visitLoaded(ctx context.Context, c *catalog.Machine, x *globali
 	for _, g := range all {
 		if len(names) == visitedObjects || g.Phase == catalog.Loading || restores.Close(g) {
 			seen = min(seen, g.ID)
+			k.unvisited = k.unvisited || x.Unique || !isSuperseded(c, g)
 		} else {
 			names = append(names, g.Name)
 		}
 	}
 	if err := k.visit(ctx, name{x.Type, x.Name}, names); err != nil {
+		k.unvisited = true
 		return x.Seen, err
 	}
 	return seen, nil
+}
+
+// isSuperseded reports whether another group has taken the name for which a group is loading. An interrupted restore
+// leaves such groups for a minute. Only a unique index must wait for them, since they may have reserved keys.
+func isSuperseded(c *catalog.Machine, g *catalog.Group) bool {
+	other, taken := c.Group(g.Name)
+	return g.Phase == catalog.Loading && taken && other.ID != g.Replaces
 }

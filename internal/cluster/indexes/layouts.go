@@ -121,7 +121,7 @@ func (k *keeper) build(ctx context.Context, t target) error {
 		if err = k.visit(ctx, name{t.Type, t.Name}, names); err == nil && t.Repair {
 			err = k.repair(ctx, t.Index, names)
 		}
-	} else if k.loaded { // such an object may have got its name after the cursor had passed
+	} else if k.unvisited { // such an object may have got its name after the cursor had passed
 		err = errors.New("objects are being restored or recovered")
 	}
 	if err != nil {

@@ -62,3 +62,12 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 		}
 	}
 }
+
+// An interrupted restore leaves a group behind, which must not hold up the index after the next restore.
+func TestAnIndexIsReadyAfterARepeatedRestore(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	if f := indexes.New(sim.Rig(nil), "").Try(132855856); !f.Passing() {
+		t.Error(f)
+	}
+}
