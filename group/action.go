@@ -93,7 +93,8 @@ func (a *effect) setTimeout(d time.Duration) {
 }
 
 // Do starts the action after this command is committed. Call it inside a command, with its Meta. key tells the effects of an
-// action apart: a new one replaces the pending one with the same key. [IdempotencyKeyOf] is derived from it.
+// action apart: a new one replaces the pending one with the same key. [IdempotencyKeyOf] is derived from it, so an
+// action that uses that function needs a new key for each piece of work.
 //
 // A group can have 10 000 pending effects, with 64 MiB of arguments. The error for more is [ErrTooManyPending]. A key has at most
 // 200 bytes.

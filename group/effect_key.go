@@ -13,10 +13,13 @@ import (
 // done only once. The key is 32 hexadecimal digits. It depends only on the names of the type, the group and the action,
 // and on the key that was given to [Action.Do], and it is the same in every release.
 //
-// So give Do a key that names the work in the application's own terms, such as "invoice 7", and never use that key for
-// other work under the same group name, even after the group has ended. Then a command that runs again after a restore
-// or a rewind starts an effect with the same idempotency key, although that effect has a new id. A group that is
-// restored under another name has other keys.
+// So give Do a key that names the work in the application's own terms, such as "period 7". Then a command that runs
+// again after a restore or a rewind starts an effect with the same idempotency key, although that effect has a new id.
+// A group that is restored under another name has other keys.
+//
+// The other system skips new work that has an old key, whatever the effect's argument is. So never use a key for other
+// work under the same group name, even after the group has ended. Do not number callers' requests with a counter in the
+// state either, because a restore or a rewind rolls that counter back.
 //
 // For other contexts, including that of a [Consumer], it returns "".
 func IdempotencyKeyOf(ctx context.Context) string {

@@ -7,6 +7,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log"
@@ -23,7 +24,7 @@ type Plan struct {
 	Every time.Duration
 }
 
-// A Subscription is the state of an object. It never ends, so its name and its idempotency keys are never reused.
+// A Subscription is the state of an object.
 type Subscription struct {
 	Plan     Plan
 	Start    time.Time
@@ -117,7 +118,9 @@ func try(ctx context.Context, period time.Duration) error {
 		return err
 	}
 	defer node.Close()
-	const name = "subscription/1"
+	// The name is part of each idempotency key, so it must never be reused. A counter could repeat after a restore, and
+	// the provider would then skip the payments of another customer.
+	name := "subscription/" + rand.Text()
 	if _, err := subscribe.Call(ctx, node, name, Plan{Card: "4242", Cents: 900, Every: period}); err != nil {
 		return err
 	}
