@@ -113,7 +113,11 @@ func (g *Group) evaluate(items []protocol.Item) []rsm.Output {
 			fmt.Fprintf(g.t.Output(), "command %q panicked: %s\n%s", p.Operation, p.Value, p.Stack)
 		}
 	}
-	return g.apply(e.Entry).answers[e.Timers:]
+	answers := g.apply(e.Entry).answers[e.Timers:]
+	for i := range e.Timers {
+		g.reportIfLost(e.Runs[i].Run)
+	}
+	return answers
 }
 
 func (g *Group) apply(entry []byte) outcome {

@@ -3,7 +3,9 @@ package grouptest_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,5 +52,38 @@ func TestFailedTimersStayUntilTheyAreRetriedReplacedOrCanceled(t *testing.T) {
 	g.Advance(0)
 	if retried != timers-2 || runs != retried || len(g.FailedTimers()) != 0 {
 		t.Errorf("%d timers are retried, %d have run, and %d are left", retried, runs, len(g.FailedTimers()))
+	}
+}
+
+// outputKeeper is a test that keeps its output.
+type outputKeeper struct {
+	testing.TB
+	output strings.Builder
+}
+
+func (k *outputKeeper) Output() io.Writer { return &k.output }
+
+func TestLostTimersAreLogged(t *testing.T) {
+	const room = 10_000
+	plans := group.DefineObject("plan", func() *int { return new(int) }).
+		OnDemand(group.OnDemand{RemoveAfter: 24 * time.Hour})
+	renew := group.Command0(plans, "renew", func(*int) (int, error) { return 0, errors.New("no such plan") })
+	begin := group.Command0WithMeta(plans, "begin", func(m group.Meta, _ *int) (_ int, err error) {
+		for i := range room + 1 {
+			err = errors.Join(err, renew.Schedule(m, fmt.Sprint(i), m.Now()))
+		}
+		return 0, err
+	})
+	log := &outputKeeper{TB: t}
+	g := grouptest.New(log, plans)
+	if _, err := begin.Call(t.Context(), g, "p"); err != nil {
+		t.Fatal(err)
+	}
+	g.Advance(time.Hour)
+	g.Advance(48 * time.Hour)
+	for why, want := range map[string]int{"no room": 1, "RemoveAfter": room} {
+		if got := strings.Count(log.output.String(), why); got != want {
+			t.Errorf("the log says %q %d times, want %d", why, got, want)
+		}
 	}
 }

@@ -66,6 +66,9 @@ func (g *Group) endUnused() {
 		return
 	}
 	g.last = fmt.Sprintf("the end of an unused group of type %q", g.typ.TypeName())
+	for t := range g.live.Timers.Failed() {
+		g.reportLost(t, "RemoveAfter ends the object", t.Failure.Error)
+	}
 	g.propose(protocol.Item{Kind: protocol.ItemEndUnused, Body: binary.LittleEndian.AppendUint64(nil, g.live.Index)})
 }
 

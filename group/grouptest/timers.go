@@ -1,6 +1,12 @@
 package grouptest
 
-import "github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+import (
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
+)
 
 // A FailedTimer is a timer of an object that has used up its retries. See [group.Operation.Schedule].
 type FailedTimer struct {
@@ -8,7 +14,8 @@ type FailedTimer struct {
 	Error          string // of its last try, shortened to 256 bytes
 }
 
-// FailedTimers returns the group's failed timers, in the order in which they have failed.
+// FailedTimers returns the group's failed timers, in the order in which they have failed. A timer that is lost to their
+// limit or to RemoveAfter is reported in the test's log.
 func (g *Group) FailedTimers() (all []FailedTimer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -48,4 +55,19 @@ func (f *Fleet) RetryTimers() (retried int) {
 		retried += f.groups[name].RetryTimers()
 	}
 	return retried
+}
+
+// reportIfLost reports a timer whose last retry has failed, and which the object has not kept.
+func (g *Group) reportIfLost(run protocol.Run) {
+	t := run.Timer
+	lastRetryFailed := t != nil && run.Err != nil && t.Failures == schedule.TimerRetries
+	if lastRetryFailed && g.lives() && g.live.Timers.Get(t.Operation, t.Key) == nil {
+		g.reportLost(t, "the object has no room for more failed timers", run.Err.Error())
+	}
+}
+
+// reportLost stands in for the event timer_lost of a node.
+func (g *Group) reportLost(t *timers.Timer, why, lastError string) {
+	fmt.Fprintf(g.t.Output(), "grouptest: timer %s with the key %q is lost: %s; its last error was: %s\n",
+		t.Operation, t.Key, why, lastError)
 }
