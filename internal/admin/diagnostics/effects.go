@@ -40,6 +40,9 @@ func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about api.
 			v.Unanswered = append(v.Unanswered, ns.Of(node))
 			return
 		}
+		if about.Failing {
+			l = l.OnlyFailing()
+		}
 		v.Total += l.Total
 		for _, s := range l.Oldest {
 			if listed[s.ID] {

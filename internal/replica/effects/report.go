@@ -98,6 +98,20 @@ type List struct {
 	Oldest []Status
 }
 
+// OnlyFailing returns what ListFailing would have listed of l. Release 7 lists all effects, even if it is asked for the
+// failing ones. The total of such a list says nothing about them, so only those in the list are counted.
+func (l List) OnlyFailing() List {
+	failing := slices.DeleteFunc(slices.Clone(l.Oldest), func(s Status) bool { return !isFailing(s.State, s.Failures) })
+	if len(failing) == len(l.Oldest) {
+		return l
+	}
+	return List{Total: len(failing), Oldest: failing}
+}
+
+func isFailing(s State, failures int) bool {
+	return s.waitsForOperator() || (failures > 0 && s != Succeeded)
+}
+
 // List returns the effects that match, of the groups that are led here.
 func (r *Runner) List(f Filter, limit int) List { return r.list(f, limit, false) }
 
@@ -111,8 +125,7 @@ func (r *Runner) list(f Filter, limit int, onlyFailing bool) (l List) {
 	}
 	now := r.config.Exec.Monotonic()
 	r.each(f, func(g Group, _ *Table, run *run) {
-		failing := run.state == Unreadable || (run.failures > 0 && run.state != Succeeded)
-		if onlyFailing && !failing {
+		if onlyFailing && !isFailing(run.state, run.failures) {
 			return
 		}
 		s := status(g, run.effect, run)
