@@ -44,6 +44,7 @@ type timer struct {
 	key, script int
 	due         time.Duration
 	put, failed bool // it was put off; and that was for its own error
+	chained     bool // the command of another timer has set it
 }
 
 type key struct {
@@ -369,9 +370,11 @@ func (m *model) firings(w *world, n Name) (all []event) {
 	timers := w.groups[n].timers
 	for i, t := range timers {
 		s := m.app.scripts[t.script]
-		if !t.put && slices.ContainsFunc(timers, func(u timer) bool {
+		if slices.ContainsFunc(timers, func(u timer) bool {
 			first := m.app.scripts[u.script]
-			return !u.put && !m.mayWait(w, n, first.Needs) && m.app.timeOf(first) < m.app.timeOf(s)
+			// Timers that were put off can become due in one entry. A timer that one of them sets waits for the next.
+			mayComeLater := u.put || (t.put && u.chained)
+			return !mayComeLater && !m.mayWait(w, n, first.Needs) && m.app.timeOf(first) < m.app.timeOf(s)
 		}) {
 			continue
 		}
@@ -394,6 +397,7 @@ func (m *model) firings(w *world, n Name) (all []event) {
 			e.happen = func(w *world) {
 				w.groups[n].cancel(t.key)
 				_, _, ends := m.apply(w, n, s, "", t.due)
+				w.groups[n].noteChained(s)
 				m.commit(w, n, ends)
 			}
 		case !t.failed:
@@ -409,6 +413,15 @@ func (m *model) firings(w *world, n Name) (all []event) {
 		all = append(all, e)
 	}
 	return all
+}
+
+// noteChained marks the timers that the script of a timer has set.
+func (o *object) noteChained(s *Script) {
+	for i, t := range o.timers {
+		if slices.ContainsFunc(s.Acts, func(a Act) bool { return a.Verb == schedule && a.Script.ID == t.script }) {
+			o.timers[i].chained = true
+		}
+	}
 }
 
 // retryTimers is what an operator's retry does: failed timers are pending again, and none waits for a long pause.

@@ -41,7 +41,7 @@ func (w *world) identity() string {
 			b = b.add(int64(c.sum))
 		}
 		for _, t := range o.timers {
-			b = b.add(int64(t.key), int64(t.script), int64(t.due)).text("", t.put, t.failed)
+			b = b.add(int64(t.key), int64(t.script), int64(t.due)).text("", t.put, t.failed, t.chained)
 		}
 		slices.SortFunc(o.failed, func(a, b timer) int { return cmp.Compare(a.key, b.key) })
 		b = b.add(int64(len(o.failed)))
