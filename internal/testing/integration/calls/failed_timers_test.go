@@ -168,6 +168,12 @@ func TestHazard481_AFailedTimerIsKeptAndReported(t *testing.T) {
 		s.Start(0, 1, 2, 3)
 		time.Sleep(30 * time.Second)
 		s.expect("after a restart", 1, 0, 12)
+		for node := range 4 { // as in the deploy of a fix
+			s.Stop(node)
+			s.Start(node)
+			time.Sleep(30 * time.Second)
+			s.expect(fmt.Sprint("after a restart of node ", node), node, 0, 12)
+		}
 		for _, node := range []string{"n0", "n1", "n2", "n3"} { // each replica moves
 			noErrors(t, s.Node(0).Drain(t.Context(), node))
 			time.Sleep(30 * time.Second)

@@ -2,6 +2,7 @@ package calls_test
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
@@ -18,6 +19,8 @@ func TestAnInsertSetsOnlyAStateThatNobodyHasUsed(t *testing.T) {
 	d := group.DefineObject("profile", func() *profile { return new(profile) }).OnDemand(group.OnDemand{})
 	group.Table(d, "notes", func(n note) int { return n.ID })
 	use := group.Command0(d, "use", func(*profile) (int, error) { return 0, nil })
+	var draws atomic.Int64 // each run has another answer, so a function can commit only what its trial has recorded
+	draw := group.Command0(d, "draw", func(*profile) (int64, error) { return draws.Add(1), nil })
 	fleettest.Synctest(t, func(t *testing.T) {
 		f, ctx := fleettest.Start(t, 1, d), t.Context()
 		edit := func(name string, table relation.Table, mode relation.Mode, state profile) (applied bool) {
@@ -42,10 +45,23 @@ func TestAnInsertSetsOnlyAStateThatNobodyHasUsed(t *testing.T) {
 			's': func(name string) { edit(name, states, relation.Replace, profile{}) },
 			'd': func(name string) { edit(name, states, relation.Delete, profile{}) },
 		}
-		// The letters stand for a command, a transaction, and edits that add a row, set the state and delete it.
+		steps['f'] = func(name string) {
+			runs := 0
+			_, err := group.Atomically(ctx, f.Node(0), func(tx group.Caller) (int64, error) {
+				drawn, err := draw.Call(ctx, tx, name)
+				if runs++; runs <= 2 { // fleettest runs a function twice before it commits
+					steps['d'](name)
+				}
+				return drawn, err
+			})
+			noErrors(t, err)
+		}
+		// The letters stand for a command, a transaction, and edits that add a row, set the state and delete it. In the
+		// function f, an operator deletes the state between the trial and the commit.
 		inserts := map[string]bool{
 			"r": true, "cd": true, "cdr": true, "sd": true,
 			"c": false, "cr": false, "rc": false, "rt": false, "rs": false, "s": false, "cdc": false, "cdt": false,
+			"cf": false,
 		}
 		for past := range inserts {
 			for _, step := range past {

@@ -73,17 +73,17 @@ func TestACanaryHandsOverForATimerThatItCannotRun(t *testing.T) {
 		canary, _, _ := invoices(struct{ Amount int }{1000}, "Cents", "Amount")
 		f := fleettest.StartWith(t, fleet.Config{Types: []group.Type{old}}, fleet.Config{Types: []group.Type{old}},
 			fleet.Config{Types: []group.Type{canary}})
-		const objects = 12
-		onCanary := 0
-		for i := range objects {
-			_, err := start.Call(t.Context(), f.Node(0), fmt.Sprint("customer/", i))
+		objects := 0
+		for onCanary := 0; onCanary < 3; objects++ { // chance decides which node leads an object
+			if objects == 200 {
+				t.Fatalf("the canary leads only %d of %d objects", onCanary, objects)
+			}
+			name := fmt.Sprint("customer/", objects)
+			_, err := start.Call(t.Context(), f.Node(0), name)
 			noErrors(t, err)
-			if f.Leader(fmt.Sprint("customer/", i)) == 2 {
+			if f.Leader(name) == 2 {
 				onCanary++
 			}
-		}
-		if onCanary == 0 {
-			t.Fatal("the canary leads no object")
 		}
 		time.Sleep(time.Minute + 10*time.Second)
 		for i := range objects {
