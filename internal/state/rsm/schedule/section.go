@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
@@ -139,12 +140,16 @@ func AppendChecksum(b []byte, all *timers.Timers, effects *timers.Effects) []byt
 	return b
 }
 
-// JoinEffects returns the effects of a group that has ended, followed by those of the next one.
+// JoinEffects returns the effects of a group that has ended, followed by those of the next one. The next one may be
+// a backup of the same object. An effect that both have keeps its place, and belongs to the restored object.
 func JoinEffects(old, next *timers.Effects) (timers.Effects, error) {
 	all := timers.Effects{Object: old.Last + next.Object, Last: old.Last + next.Last}
 	for _, e := range old.Ordered() {
 		left := *e
 		left.Object = timers.NoObject
+		if isPendingIn(next, e) {
+			left.Object = all.Object
+		}
 		_, _ = all.Add(&left) // they had room
 	}
 	for _, e := range next.Ordered() {
@@ -161,4 +166,11 @@ func JoinEffects(old, next *timers.Effects) (timers.Effects, error) {
 		}
 	}
 	return all, nil
+}
+
+// isPendingIn reports whether the present object of a table has started an effect too. The effects that maintain
+// global indexes stay with their group.
+func isPendingIn(effects *timers.Effects, e *timers.Effect) bool {
+	same := effects.Find(e.Action, e.Key)
+	return same != nil && same.ID() == e.ID() && e.Action != globalindex.Reserved
 }
