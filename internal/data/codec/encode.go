@@ -36,7 +36,8 @@ type encoder struct {
 	carry     *Drift
 	failedIn  []string // the names of the fields around the error, the innermost first
 
-	refused map[*formerName]bool // nil unless former names get no values; it has those that were written
+	repeatsUpTo int                  // the limit of EncodeWithin, or 0
+	refused     map[*formerName]bool // nil unless former names get no values; it has those that were written
 }
 
 func (e *encoder) encode(l *layout, v reflect.Value) (err error) {

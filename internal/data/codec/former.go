@@ -83,12 +83,14 @@ func (l *layout) inherit(from *layout) {
 // it leaves them out. Each of them is then written only once, with a value of another type, so that a build which
 // needs it fails to decode the bytes instead of reading zeros.
 func (c *Codec) EncodeWithin(limit int, v any) ([]byte, error) {
-	b, err := c.Append(nil, v)
-	if err != nil || !c.writesFormer || len(b) <= limit {
-		return b, err
+	value := reflect.ValueOf(v).Elem()
+	e := encoder{narrow: c.narrow, rounds: c.rounds, repeatsUpTo: limit}
+	err := e.encode(c.layout, value)
+	if err == nil && c.writesFormer && len(e.b) > limit {
+		e = encoder{narrow: c.narrow, rounds: c.rounds, refused: make(map[*formerName]bool)}
+		err = e.encode(c.layout, value)
 	}
-	e := encoder{narrow: c.narrow, rounds: c.rounds, refused: make(map[*formerName]bool)}
-	if err := e.encode(c.layout, reflect.ValueOf(v).Elem()); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return e.b, nil
@@ -114,6 +116,8 @@ func (e *encoder) formerFields(names []*formerName, l *layout, v reflect.Value) 
 		f := &l.fields[name.field]
 		e.b = append(e.b, name.encoded...)
 		switch {
+		case e.repeatsUpTo != 0 && len(e.b) > e.repeatsUpTo:
+			return // these bytes are discarded. To go on would take exponential time if the field contains itself
 		case e.refused == nil:
 			e.value(f.layout, v.Field(f.index))
 		case f.layout.isBool():

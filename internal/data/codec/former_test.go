@@ -60,3 +60,21 @@ func TestAnInheritedRenameReachesEveryBuild(t *testing.T) {
 		}
 	}
 }
+
+// Each level repeats all below it, so the whole repetition would have 2^100 nodes.
+func TestARenamedFieldMayContainItself(t *testing.T) {
+	type node struct{ Next *node }
+	stored, _ := New(reflect.TypeFor[node](), true)
+	if err := stored.Rename("Parent", "Next"); err != nil {
+		t.Fatal(err)
+	}
+	plain, _ := New(reflect.TypeFor[node](), false)
+	c, want, got := plain.Inheriting([]*Codec{stored}), new(node), new(node)
+	for range 100 {
+		want = &node{want}
+	}
+	b, err := c.EncodeWithin(1<<20, want)
+	if err != nil || c.Decode(b, got) != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("the list does not survive: %d bytes, %v", len(b), err)
+	}
+}
