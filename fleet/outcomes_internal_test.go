@@ -275,6 +275,19 @@ func TestTheStatusOfAGroupHasItsKeysMessagesAndLock(t *testing.T) {
 	}
 }
 
+func TestTheTotalsCoverTheKeysOfACommandWithItsOwnLimit(t *testing.T) {
+	d := defineNumber("customer")
+	meter := group.Command0(d, "meter", func(*int) (int, error) { return 0, nil }).KeepKeys(time.Hour, 4)
+	h := startHurried(t, Config{}, d)
+	for _, key := range []string{"a", "b", "c", "c"} { // the answer to the third may precede its count
+		_, err := meter.Call(t.Context(), h, "ann", group.WithKey(key))
+		h.must(err)
+	}
+	if totals := h.host.Reports.LedgerTotals(); totals.Keys != 3 || totals.FullestKeys != 0.75 {
+		t.Errorf("%+v", totals)
+	}
+}
+
 func TestErrorsHaveTheirCauses(t *testing.T) {
 	for _, c := range []struct {
 		err  error

@@ -41,10 +41,10 @@ type definition struct {
 	behavior        int           // see Behavior
 	keyTime         time.Duration // see KeepKeys
 	maxKeys         int           // see KeepKeys
-	keyQuotas       int           // commands with limits of their own
 	leaseDrift      time.Duration // see LeaseDrift
 
 	operations map[string]*operation
+	keyQuotas  map[string]typedef.KeyQuota // of the commands that have their own
 	actions    map[string]action
 	migrations map[int]migration    // by the version that they read
 	history    codec.History        // of codec and former

@@ -77,22 +77,14 @@ func (o *operation) keepKeys(keep time.Duration, most int) {
 	if o.info.Query || !d.object {
 		panic(fmt.Sprintf("group: %q of type %q: only the commands of objects have their own keys", o.info.Name, d.name))
 	}
-	if o.keys.Keys == 0 {
-		d.keyQuotas++
+	if d.keyQuotas == nil {
+		d.keyQuotas = make(map[string]typedef.KeyQuota)
 	}
-	o.keys = typedef.KeyQuota{Time: cmp.Or(keep, typedef.DefaultKeyTime), Keys: cmp.Or(most, typedef.DefaultMaxKeys)}
+	keep, most = cmp.Or(keep, typedef.DefaultKeyTime), cmp.Or(most, typedef.DefaultMaxKeys)
+	d.keyQuotas[o.info.Name] = typedef.KeyQuota{ID: typedef.QuotaID(o.info.Name), Time: keep, Keys: most}
 }
 
-func (d *definition) KeysOf(operation string) (q typedef.KeyQuota) {
-	if d.keyQuotas == 0 {
-		return q
-	}
-	if o := d.operations[operation]; o != nil && o.keys.Keys != 0 {
-		q = o.keys
-		q.Shares = d.keyQuotas
-	}
-	return q
-}
+func (d *definition) KeyQuotas() map[string]typedef.KeyQuota { return d.keyQuotas }
 
 func (d *definition) Keys() (time.Duration, int) { return d.keyTime, d.maxKeys }
 func (d *definition) OnDemand() bool             { return d.maxGroups > 0 }

@@ -36,7 +36,6 @@ type operation struct {
 	bit              uint64 // see stateMachine.ran
 	frees            bool   // see FreesSpace
 	creation         creation
-	keys             typedef.KeyQuota    // see KeepKeys
 	replies          func() *codec.Codec // see replyCodec
 	renamedResult    func() *codec.Codec // result, with the declarations of the stored structs inside it
 }

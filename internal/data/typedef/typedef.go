@@ -2,6 +2,8 @@
 package typedef
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
@@ -40,8 +42,8 @@ type Definition interface {
 	Fields() []string
 	// Keys returns for how long a group keeps the keys of callers, and how many. Each is 0 for the default.
 	Keys() (keep time.Duration, most int)
-	// KeysOf returns the limits of a command that has its own, and otherwise the zero value.
-	KeysOf(operation string) KeyQuota
+	// KeyQuotas returns the limits of the commands that have their own, by name. Nobody may change the map.
+	KeyQuotas() map[string]KeyQuota
 	// Tables returns the tables and streams, nil if there are none.
 	Tables() *tables.Schema
 	// EditForm returns an error unless this build has the table and all columns of an edit.
@@ -124,10 +126,15 @@ type Drift struct {
 
 // A KeyQuota limits the idempotency keys of one command.
 type KeyQuota struct {
+	ID   uint32 // see QuotaID
 	Time time.Duration
 	Keys int
-	// Shares is the number of the type's commands that have a quota. They divide the room for answers equally.
-	Shares int
+}
+
+// QuotaID returns the number under which an object counts the keys of a command. It is stored, and is never 0.
+func QuotaID(operation string) uint32 {
+	hash := sha256.Sum256([]byte(operation))
+	return max(binary.BigEndian.Uint32(hash[:]), 1)
 }
 
 // Unreadable is the error of a command that did not run, because this build does not know its operation or cannot decode its argument.

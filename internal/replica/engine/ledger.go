@@ -159,7 +159,7 @@ func (h *Reports) LedgerTotals() (t LedgerTotals) {
 		l := m.applier.Ledger()
 		keys, messages := l.Counts()
 		t.Keys, t.Messages = t.Keys+keys, t.Messages+messages
-		t.FullestKeys = max(t.FullestKeys, float64(keys)/float64(m.applier.MaxKeys()))
+		t.FullestKeys = max(t.FullestKeys, l.FullestKeys(m.applier.MaxKeys()))
 		if l.Holder != (protocol.ID{}) {
 			t.Locks, t.OldestLock = t.Locks+1, max(t.OldestLock, time.Duration(now-l.LockedAt))
 		}

@@ -2,6 +2,7 @@ package applier
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/intern"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
@@ -147,11 +149,18 @@ type Ledger struct {
 	LockedAt   int64         // the group's time then
 	// These change in place, so that a command with a key allocates no new Ledger.
 	keys, messages atomic.Int32
+	sharedKeys     atomic.Int32  // those that count toward the limit of the type
+	fullestQuota   atomic.Uint32 // the bits of a float32, see ledger.Ledger.FullestQuota
 }
 
 // Counts returns the numbers of keys and of undelivered messages.
 func (l *Ledger) Counts() (keys, messages int64) {
 	return int64(l.keys.Load()), int64(l.messages.Load())
+}
+
+// FullestKeys returns the highest fraction of a limit that keys take up. most is the limit of the type.
+func (l *Ledger) FullestKeys(most int) float64 {
+	return max(float64(l.sharedKeys.Load())/float64(most), float64(math.Float32frombits(l.fullestQuota.Load())))
 }
 
 // Releases reports whether an item may be what all others wait for, since it can end the transaction that holds the object, or one of its successors.
@@ -179,7 +188,9 @@ func (p *published) publishLedger(s *rsm.State) {
 	}
 	if l := atomics.Load(&p.ledger); l != nil {
 		counts := s.Ledger.Counts()
-		l.keys.Store(int32(counts.Keys))
+		l.keys.Store(int32(s.Ledger.Count(ledger.RecordKey)))
+		l.sharedKeys.Store(int32(counts.Keys))
+		l.fullestQuota.Store(math.Float32bits(float32(s.Ledger.FullestQuota(s.Build.Definition()))))
 		l.messages.Store(int32(counts.Messages))
 	}
 }

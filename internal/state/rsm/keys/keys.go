@@ -42,9 +42,9 @@ func quotaOf(c *stage.Context, r *protocol.Command) quota {
 	q := sharedQuota(c)
 	q.time = keyTime(c, r.Key)
 	if !r.Key.Brief && c.IsObject && c.Definition != nil && feature.KeyQuotas.In(c.Rules) {
-		operation := typedef.Operation(r.Body)
-		if own := c.Definition.KeysOf(operation); own.Keys != 0 {
-			q = quota{ledger.QuotaFor(operation), ledger.Usage{Keys: own.Keys, Bytes: maxKeyBytes / own.Shares}, own.Time}
+		all := c.Definition.KeyQuotas()
+		if own, has := all[string(typedef.OperationBytes(r.Body))]; has {
+			q = quota{ledger.Quota(own.ID), ledger.Usage{Keys: own.Keys, Bytes: maxKeyBytes / len(all)}, own.Time}
 		}
 	}
 	return q

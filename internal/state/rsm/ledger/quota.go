@@ -3,6 +3,7 @@ package ledger
 import (
 	"encoding/binary"
 
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -18,12 +19,6 @@ const SharedQuota Quota = 0
 // quotaMark differs from the first byte of all other fingerprints. That is the kind of a request, or one of the marks
 // 0xfe and 0xff of package keys.
 const quotaMark = 0xfd
-
-// QuotaFor returns the quota of a command that has its own.
-func QuotaFor(operation string) Quota {
-	hash := protocol.HashOf([]byte(operation))
-	return Quota(max(binary.BigEndian.Uint32(hash[:]), 1))
-}
 
 // Mark returns the fingerprint of a command whose key counts toward q.
 func (q Quota) Mark(fingerprint protocol.ID) protocol.ID {
@@ -67,6 +62,17 @@ func (l *Ledger) Keys(q Quota) Usage {
 		shared.Keys, shared.Bytes = shared.Keys-own.Keys, shared.Bytes-own.Bytes
 	}
 	return shared
+}
+
+// FullestQuota returns the highest fraction of its keys that a command with its own quota has used. d may be nil.
+func (l *Ledger) FullestQuota(d typedef.Definition) (fullest float64) {
+	if !l.Used() || len(l.quotas) == 0 || d == nil {
+		return 0
+	}
+	for _, q := range d.KeyQuotas() {
+		fullest = max(fullest, float64(l.quotas[Quota(q.ID)].Keys)/float64(q.Keys))
+	}
+	return fullest
 }
 
 // countKey adds a record to the usage of its own quota, or subtracts it if sign is -1. value may be nil.
