@@ -63,7 +63,8 @@ func Atomically[R any](ctx context.Context, c Caller, fn func(tx Caller) (R, err
 // A StoredKey is an idempotency key together with the object that stores it. [Definition.KeyIn] returns one.
 type StoredKey struct {
 	key     txfunc.Key
-	request string // what precedes the stored value; see For
+	of      *definition // of the object
+	request string      // what precedes the stored value; see For
 }
 
 // KeyIn returns an idempotency key that an object of this type stores, for [AtomicallyWithKey]. The key follows the rules of [WithKey].
@@ -71,7 +72,8 @@ func (d *Definition[S]) KeyIn(group, key string) StoredKey { return d.core.keyIn
 
 func (d *definition) keyIn(group, key string) StoredKey {
 	o := calloption.Resolve(append([]CallOption{WithKey(key)}, d.typed...))
-	return StoredKey{key: txfunc.Key{Object: txfunc.Object{Name: group, Type: o.Type, OnDemand: o.OnDemand}, Text: o.Key}}
+	object := txfunc.Object{Name: group, Type: o.Type, OnDemand: o.OnDemand}
+	return StoredKey{key: txfunc.Key{Object: object, Text: o.Key}, of: d}
 }
 
 // For returns the key for one particular request, which you describe with any strings, such as its arguments. If the key was used
@@ -108,6 +110,9 @@ func (k *StoredKey) value(stored []byte) (value []byte, same bool) {
 // The object of the key takes part in the transaction, so it is cheapest to name one that fn changes anyway. The caller needs the right to call it.
 // R follows the rules for the result of a [Command], and the value counts toward [Config.MaxCommandBytes]. The error is [ErrKeyReused] if a command or [TransactWithKey] has used
 // the key, and [ErrTooManyKeys] if the object has no room for it. A nested transaction cannot have a key.
+//
+// The stored value follows [Definition.Renamed] like the result of a command of the key's type. The declarations of
+// other types do not apply to it.
 func AtomicallyWithKey[R any](ctx context.Context, c Caller, key StoredKey, fn func(tx Caller) (R, error)) (R, error) {
 	return atomically(ctx, c, &key, fn)
 }
@@ -125,7 +130,7 @@ func runFunction(ctx context.Context, c Caller, under *StoredKey, value any, fn 
 	if under != nil {
 		key = &under.key
 	}
-	format, err := formatFor(typeAt(value), c, key)
+	format, err := formatFor(typeAt(value), c, under)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", ErrInvalidArgument, err)
 		return &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: err}
@@ -142,12 +147,12 @@ func runFunction(ctx context.Context, c Caller, under *StoredKey, value any, fn 
 		if own := fn(&transaction{a, c}); own != nil || format == nil {
 			return nil, own
 		}
-		encoded, err := format.Append([]byte(under.request), value)
+		encoded, err := format.EncodeWithin(maxRepeatingCommand, value)
 		if err != nil {
 			err = fmt.Errorf("the value of the transaction cannot be stored under its key: %v: %w", err, ErrCannotEncode)
 			return nil, &CallError{Op: "transaction", Group: key.Name, Outcome: Final, Err: err}
 		}
-		return encoded, nil
+		return append([]byte(under.request), encoded...), nil
 	}}
 	encoded, stored, err := f.Run(ctx)
 	if err != nil || stored {
@@ -169,28 +174,36 @@ func runFunction(ctx context.Context, c Caller, under *StoredKey, value any, fn 
 	return nil
 }
 
-// valueFormats has a *codec.Codec for each reflect.Type that a key has stored.
+// valueFormats has a *codec.Codec for each valueUse. As a field of definition, it would make every package that
+// defines a type compile sync.Map again.
 var valueFormats sync.Map
 
+// A valueUse is a Go type that the keys of a definition have stored.
+type valueUse struct {
+	of    *definition
+	value reflect.Type
+}
+
 // formatFor returns the codec for the value under a key, or nil if there is no key.
-func formatFor(t reflect.Type, c Caller, key *txfunc.Key) (*codec.Codec, error) {
+func formatFor(t reflect.Type, c Caller, key *StoredKey) (*codec.Codec, error) {
 	_, nested := c.(*transaction)
 	switch {
 	case key == nil:
 		return nil, nil
-	case key.Type == "":
+	case key.key.Type == "":
 		return nil, errors.New("make the key with Definition.KeyIn")
 	case nested:
 		return nil, errors.New("a nested transaction cannot have a key: give it to the outermost one")
 	}
-	if known, ok := valueFormats.Load(t); ok {
+	if known, ok := valueFormats.Load(valueUse{key.of, t}); ok {
 		return known.(*codec.Codec), nil
 	}
 	format, err := codec.New(t, false)
 	if err != nil {
 		return nil, fmt.Errorf("the value cannot be stored under a key: %w", err)
 	}
-	valueFormats.Store(t, format)
+	format = format.Inheriting(key.of.storedCodecs())
+	valueFormats.Store(valueUse{key.of, t}, format)
 	return format, nil
 }
 

@@ -13,6 +13,7 @@ import (
 // An invoicing is a build whose results have rows of type R.
 type invoicing[R comparable] struct {
 	group.Type
+	keyIn func(object, key string) group.StoredKey
 	row   R
 	table *group.TableOf[int, R]
 	issue *group.Operation0[int, R]
@@ -22,6 +23,7 @@ type invoicing[R comparable] struct {
 func newInvoicing[R comparable](row R) *invoicing[R] {
 	d := group.DefineObject("invoicing", func() *int { return new(int) }).OnDemand(group.OnDemand{})
 	b := &invoicing[R]{Type: d, row: row, table: group.Table(d, "invoices", func(R) int { return 1 })}
+	b.keyIn = d.KeyIn
 	b.issue = group.Command0WithMeta(d, "issue", func(m group.Meta, _ *int) (R, error) {
 		return row, b.table.In(m).Put(row)
 	})
@@ -35,7 +37,7 @@ func newInvoicing[R comparable](row R) *invoicing[R] {
 	return b
 }
 
-// isServed calls the object. The stored result of the command's key may be that of another build.
+// isServed calls the object. The results that are stored under its keys may be those of another build.
 func (b *invoicing[R]) isServed(t *testing.T, c group.Caller, key string) {
 	t.Helper()
 	if got, err := b.issue.Call(testbed.WithTime(t), c, "ann", group.WithKey(key)); err != nil || got != b.row {
@@ -43,6 +45,11 @@ func (b *invoicing[R]) isServed(t *testing.T, c group.Caller, key string) {
 	}
 	if got, err := b.list.Call(testbed.WithTime(t), c, "ann", 1); err != nil || len(got) != 1 || got[0] != b.row {
 		t.Errorf("the query returns %+v, %v", got, err)
+	}
+	issue := func(tx group.Caller) (R, error) { return b.issue.Call(t.Context(), tx, "ann") }
+	got, err := group.AtomicallyWithKey(testbed.WithTime(t), c, b.keyIn("ann", "function "+key).For("issue"), issue)
+	if err != nil || got != b.row {
+		t.Errorf("the transaction returns %+v, %v", got, err)
 	}
 	answer, err := group.CallJSON(testbed.WithTime(t), c, b.Type, "ann", "list", []byte("1"), true)
 	if err != nil || strings.Count(string(answer), "1000") != 1 {
