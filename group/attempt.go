@@ -49,8 +49,8 @@ func (o *Operation[S, A, R]) GiveUp(arg A) error { return o.core.endEffect(&arg,
 // canceled or replaced. If the command returns an error in an object, the effect runs again with the same id. So let
 // the command record a result that it cannot use, instead of rejecting it.
 //
-// The argument counts toward [Config.MaxCommandBytes]. If it is too large, the effect stays pending and is reported. It
-// runs again only if an operator retries it, or if another replica becomes the leader.
+// If the argument exceeds [Config.MaxCommandBytes], or alone is too large for the state that must store it, the effect
+// stays pending and is reported. It runs again only if an operator retries it, or if the group elects a leader again.
 func (o *Operation[S, A, R]) Finish(arg A) error { return o.core.endEffect(&arg, true) }
 
 // Finish is [Operation.Finish] without an argument.

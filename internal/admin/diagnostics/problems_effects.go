@@ -37,8 +37,8 @@ func effectProblems(causes effects.Causes) (out []view.Problem) {
 			out[len(out)-1].Remedy = "deploy a build that has the action and can read its argument, declaring old fields with Renamed or Dropped; to discard the effects use fleetctl effect cancel; to skip one item of a consumer's batch use fleetctl effect skip"
 		}
 		if e.State == effects.Unrecorded {
-			out[len(out)-1].Remedy = "raise the group's MaxCommandBytes, or deploy a build with a smaller result. Then run it " +
-				"again with fleetctl effect retry " + which + ", or discard it with fleetctl effect cancel"
+			out[len(out)-1].Remedy = "raise MaxCommandBytes or MaxStateBytes, or deploy a build with a smaller result. " +
+				"Then run it again with fleetctl effect retry " + which + ", or discard it with fleetctl effect cancel"
 		}
 	}
 	return out

@@ -83,12 +83,22 @@ func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
 		return err
 	}
 	switch failure := ld.giveUp(ctx, e, r); {
-	case errors.Is(failure, group.ErrCommandTooLarge):
+	case ld.neverFits(r.GiveUp().Command, failure):
 		return effects.TooLarge(failure.Error())
 	case failure != nil:
 		return fmt.Errorf("%v: %w", err, failure)
 	}
 	return nil
+}
+
+// neverFits reports whether the command that ends an effect has failed because of its own size. A state that is merely
+// full may shrink, so then the effect is retried as usual.
+func (ld *actor) neverFits(command []byte, failure error) bool {
+	if k := atomics.Load(&ld.a.kind); k != nil && k.Definition != nil && errors.Is(failure, group.ErrStateTooLarge) {
+		_, limit := k.Definition.Object()
+		return len(command) > limit
+	}
+	return errors.Is(failure, group.ErrCommandTooLarge)
 }
 
 var errOlderGiveUp = errors.New("that needs a release after 3 on all nodes: finish the upgrade")

@@ -172,26 +172,49 @@ func TestHazard482_UndoingARewindReturnsEffectsAndStreams(t *testing.T) {
 	})
 }
 
+// The payment is pending both in the backup and in the group that lingers.
+func TestHazard482_ARestoredObjectGetsTheResultOfItsPayment(t *testing.T) {
+	withCheckout(t, func(c *checkout) {
+		c.orders("ann")
+		c.moment() // the consumer has its batch
+		file, _ := testbed.BackUp(c.T, c.node, view.BackupOptions{})
+		c.ends()
+		time.Sleep(time.Minute)
+		testbed.Restored(c.T, c.node, view.RestoreOptions{Selection: view.Selection{Names: []string{"o"}}}, file)
+		c.settle("ann")
+		c.has("ann, ann paid", "ann")
+	})
+}
+
 func TestAResultThatIsTooLargeWaitsForAnOperator(t *testing.T) {
 	t.Parallel()
+	t.Run("for a command", func(t *testing.T) { fetchTooMuch(t, 2<<20) })
+	t.Run("for the state", func(t *testing.T) { fetchTooMuch(t, 2<<10) })
+}
+
+func fetchTooMuch(t *testing.T, bytes int) {
 	fleettest.Synctest(t, func(t *testing.T) {
-		d := group.DefineObject("page", func() *int { return new(int) }).OnDemand(group.OnDemand{})
-		store := group.Command(d, "store", func(size *int, body []byte) (int, error) { *size = len(body); return 0, nil })
-		size := group.Query0(d, "size", func(size *int) (int, error) { return *size, nil })
+		d := group.DefineObject("page", func() *[]byte { return new([]byte) }).OnDemand(group.OnDemand{})
+		d.MaxStateBytes(1 << 10)
+		store := group.Command(d, "store", func(page *[]byte, body []byte) (int, error) { *page = body; return 0, nil })
+		size := group.Query0(d, "size", func(page *[]byte) (int, error) { return len(*page), nil })
 		sizes := make(chan int, 2)
-		sizes <- 2 << 20
+		sizes <- bytes
 		sizes <- 100
 		fetch := group.Effect(d, "fetch", func(context.Context, group.Caller, string, group.None) error {
 			return store.Finish(make([]byte, <-sizes))
 		})
-		begin := group.Command0WithMeta(d, "begin", func(m group.Meta, _ *int) (int, error) {
+		begin := group.Command0WithMeta(d, "begin", func(m group.Meta, _ *[]byte) (int, error) {
 			return 0, fetch.Do(m, "", group.None{})
 		})
 		node, ctx := fleettest.Start(t, 3, d).Node(0), t.Context()
 		gives(t, 0)(begin.Call(ctx, node, "p"))
 		time.Sleep(5 * time.Minute)
-		if p := testbed.AwaitProblem(t, node, "effect_failing"); len(sizes) != 1 || !strings.Contains(p.Reason, "too large") {
-			t.Fatalf("it has run %d times: %+v", 2-len(sizes), p)
+		if len(sizes) != 1 {
+			t.Fatalf("it has run %d times", 2-len(sizes))
+		}
+		if p := testbed.AwaitProblem(t, node, "effect_failing"); !strings.Contains(p.Reason, "too large") {
+			t.Fatalf("%+v", p)
 		}
 		noErrors(t, errorIn(node.RetryEffects(ctx, view.EffectFilter{})))
 		time.Sleep(time.Second)
