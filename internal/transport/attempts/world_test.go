@@ -58,7 +58,7 @@ var errorOf = [...]error{
 	noMember: group.ErrNoMember,
 }
 
-// An attempt stays in the network for ever, so it can arrive late, twice or never. The zero value is no attempt.
+// An attempt stays in the network forever, so it can arrive late, twice or never. The zero value is no attempt.
 type attempt struct {
 	id         uint8 // from 1. With a key, each attempt has its own
 	group      uint8 // that it was sent to
