@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 )
 
@@ -29,5 +30,20 @@ func TestABuildWithoutAConsumerRemovesItsVisit(t *testing.T) {
 	delete(want, appversion.Consumer{Type: "t", Stream: "events", Name: "export"})
 	if got := f.m.Visits(); len(got) != 1 || !reflect.DeepEqual(got, want) {
 		t.Errorf("after a rollback, the visits are %v, want %v", got, want)
+	}
+}
+
+func TestAnAdoptionRemovesTheVisitsOfItsType(t *testing.T) {
+	old := newFixture(t, 1)
+	left := copyOf(t, old.m)
+	lost := old.add("lost", 1)
+	f := recoveredFrom(t, left, ident.Catalog.NextCatalog(1), 1)
+	own, other := appversion.Consumer{Type: lost.Type, Name: "export"}, appversion.Consumer{Type: "other", Name: "export"}
+	for _, c := range []appversion.Consumer{own, other} {
+		f.must(&SwapSetting{Key: VisitKey(c), New: (&Visit{Consumer: c, Older: 9, Below: 9}).Setting()})
+	}
+	f.must(&AdoptGroup{Group: lost.ID, Name: lost.Name, Type: lost.Type, First: lost.First(), Members: lost.First()})
+	if got := f.m.Visits(); len(got) != 1 || got[other] == nil {
+		t.Errorf("the visits are %v, want only that of the other type", got)
 	}
 }

@@ -42,6 +42,7 @@ var mayUseIncomplete = map[string]string{
 	"control alreadyGone":         "it is about one GroupID, and asks MayExist",
 	"indexes addLayout":           "it only counts objects, to show the progress",
 	"indexes visitLoaded":         "a group that is adopted later gets a new layout",
+	"consumers follow":            "a group that is adopted later starts the visits of its type again",
 	"diagnostics explain":         "it asks a complete copy for a name that it does not find",
 	"diagnostics groupStatus":     "Router.LocateHere decides whether the name is absent",
 	"diagnostics pageOf":          "its callers pass a complete copy, unless the question says AsIs",
