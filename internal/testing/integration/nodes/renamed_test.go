@@ -103,8 +103,10 @@ func TestAnArchiveStaysAnArchiveInARecoveredCatalog(t *testing.T) {
 		testbed.NoErrors(f.T, f.nodes[0].RemoveConsensusGroup(testbed.WithTime(f.T), "g", fleet.Keep()))
 		f.recoverFromOldCopy()
 		f.refuses(3)
-		if all, err := f.nodes[2].Archives(f.Context()); len(all) != 1 || all[0].Name != "g" {
-			f.Errorf("the archives are %+v: %v", all, err)
-		}
+		testbed.Eventually(f.T, "g is the only archive", func() bool {
+			all, _ := f.nodes[2].Archives(f.Context())
+			return len(all) == 1 && all[0].Name == "g"
+		})
+		f.refuses(3)
 	})
 }
