@@ -47,7 +47,7 @@ func (t *tally) add(r *sim.Result) {
 
 // checkAllowances adds a violation if the runs have checked too little.
 func (t *tally) checkAllowances() {
-	for _, a := range append(slices.Clone(sim.RunbookAllowances), sim.VoidBanks) {
+	for _, a := range append(slices.Clone(sim.RunbookAllowances), sim.VoidBanks, sim.EndedRooms) {
 		if _, err := a.Check(int(t.counts[a.Reason]), map[string]int{a.Of: int(t.counts[a.Of])}, false); err != nil {
 			t.violations = append(t.violations, err.Error())
 		}

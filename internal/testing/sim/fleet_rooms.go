@@ -9,8 +9,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // rooms are groups that their first command creates. Visitors enter a room, look who is
@@ -41,6 +43,12 @@ const (
 	roomUnused = 10 * time.Second // after which a room ends
 	quietRoom  = "room2"
 )
+
+// EndedRooms caps the retries by ID that are refused because their group has ended without applying them. Its Reason
+// and Of are names in Result.Counts.
+var EndedRooms = driver.Allowance{
+	Reason: "repeat in a room that has ended", Of: "repeat in a room", Burst: 20, PerMille: 400,
+}
 
 // roomState is the state of a room.
 type roomState struct {
@@ -237,7 +245,11 @@ func (r *rooms) try(m *machine, o *group.Operation[roomState, visit, bool], v vi
 			}
 			return
 		}
-		r.checkError("a command of", v.Room, err)
+		if !id.IsZero() && errors.Is(err, errortable.ErrEndedWithoutID) {
+			f.result.Counts[EndedRooms.Reason]++ // refuse checks that the command is never applied
+		} else {
+			r.checkError("a command of", v.Room, err)
+		}
 		var failed *group.CallError
 		if !errors.As(err, &failed) {
 			return
@@ -256,7 +268,7 @@ func (r *rooms) try(m *machine, o *group.Operation[roomState, visit, bool], v vi
 		case outcome == group.NotProposed || expired || id.IsZero() || retries == 20:
 			then(false)
 		default:
-			f.result.Counts["repeat in a room"]++
+			f.result.Counts[EndedRooms.Of]++
 			f.after(time.Duration(f.about(time.Second)), func() { r.try(nil, o, v, id, retries+1, then) })
 		}
 	})
