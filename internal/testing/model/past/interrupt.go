@@ -108,7 +108,8 @@ func (r *runner) resolve(w *interrupted, o *object, began int64, what string) (b
 	var then contents
 	if w.targets[o] != nil {
 		then = r.outcome(w.rewinding, o, known)
-		after = r.leadsTo(then, got)
+		// If the rewind empties the object, its whole old stream leads from there to the old contents.
+		after = r.leadsTo(then, got) && !hasOldChanges(got.Log[len(then.log):], known[len(known)-1].log)
 	}
 	switch {
 	case after:
@@ -129,6 +130,11 @@ func (r *runner) resolve(w *interrupted, o *object, began int64, what string) (b
 		r.follow(o, got.Log)
 	}
 	return before, after
+}
+
+// hasOldChanges reports whether one of the entries was in the old stream already.
+func hasOldChanges(entries, old []entry) bool {
+	return slices.ContainsFunc(entries, func(e entry) bool { return slices.Contains(old, e) })
 }
 
 // probe returns an object after an empty command, which shows that it is not frozen. The command's entry has the timers, which no query shows.
