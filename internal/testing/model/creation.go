@@ -91,7 +91,9 @@ func (m *model) mayCreate(c *Call, n Name) bool {
 		return true
 	}
 	s := c.Parts[c.firstStepOf(n)].Script
-	return s != nil && s.Creator != ""
+	// A build that lacks an operation cannot know that it needs an object.
+	mayBeUnknown := s != nil && s.Needs == newOperation && (m.upgraded < Nodes || m.deploying)
+	return mayBeUnknown || (s != nil && s.Creator != "")
 }
 
 func (c *Call) firstStepOf(n Name) int {
