@@ -3,8 +3,8 @@ package fleet
 import "context"
 
 // TransferLeader transfers the leadership of a group to its member on a node, by name or id. It returns when that
-// member leads. The node is then the preferred leader, so the leadership stays there.
-// It is refused if the group should be led elsewhere, see [group.Placement].
+// member leads. The node is then the preferred leader, so the leadership stays there, unless the fleet moves it to
+// balance its leaders. It is refused if the group should be led elsewhere, see [group.Placement].
 func (n *Node) TransferLeader(ctx context.Context, name, to string) error {
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()

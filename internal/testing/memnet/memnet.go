@@ -24,8 +24,10 @@ type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*listener
 	held      map[[2]int]time.Time // what one party sends to another arrives no earlier
+	gaps      map[[2]int]bool      // parties that cannot connect to each other
 	ofCallers []*callerConn
-	members   map[string]*rumors // by address
+	ofNodes   map[[2]int][]net.Conn // by the party that has dialed, and the other one
+	members   map[string]*rumors    // by address
 }
 
 // A callerConn is an open connection of a caller.
@@ -51,6 +53,7 @@ func address(party, port int) *net.TCPAddr {
 // New returns an empty network. The caller must close it.
 func New() *Network {
 	n := &Network{listeners: make(map[string]*listener), held: make(map[[2]int]time.Time), members: make(map[string]*rumors)}
+	n.gaps, n.ofNodes = make(map[[2]int]bool), make(map[[2]int][]net.Conn)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
@@ -129,15 +132,18 @@ func (n *Network) Dial(ctx context.Context, from int, addr string) (net.Conn, er
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.ctx.Err() != nil { // Close may be waiting already
+	link := [2]int{from, l.party}
+	if n.gaps[link] || n.ctx.Err() != nil { // Close may be waiting already
 		farEnd.Close()
 		return nil, errNobody
 	}
 	c := &callerConn{end: nearEnd}
-	n.carry(nearEnd, farEnd, [2]int{from, l.party}, &c.congested)
+	n.carry(nearEnd, farEnd, link, &c.congested)
 	n.carry(farEnd, nearEnd, [2]int{l.party, from}, &c.congested)
 	if from == Callers {
 		n.ofCallers = append(n.ofCallers, c)
+	} else {
+		n.ofNodes[link] = append(n.ofNodes[link], nearEnd, farEnd)
 	}
 	return near, nil
 }
@@ -175,6 +181,18 @@ func (n *Network) Hold(from, to int, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.held[[2]int{from, to}] = time.Now().Add(d)
+}
+
+// Separate breaks the connections between two nodes for good. Gossip still hears both.
+func (n *Network) Separate(a, b int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, link := range [][2]int{{a, b}, {b, a}} {
+		n.gaps[link] = true
+		for _, end := range n.ofNodes[link] {
+			end.Close()
+		}
+	}
 }
 
 // CongestCallers delays all bytes on the open connections of callers until d has passed. New connections work.

@@ -29,33 +29,36 @@ func TestAnOldRefusalDoesNotFailALaterCommand(t *testing.T) {
 		r := clubRig{T: t, Clubs: c, Ctx: patiently(t), Via: nodes[0]}
 		r.Joins("taker", clubMember{ID: 1, Email: "first", Age: 0}, nil)
 		r.Must(c.ByEmail.CatchUp(r.Ctx, r.Via))
-		refused := 0
-		for round := range 6 { // the key's shard must not be led by the owner's node, whose answers are held back
-			owner, m := 1+round%2, clubMember{ID: 2 + round, Email: fmt.Sprint("key", round/2), Age: 0}
-			if _, err := c.Leave.Call(r.Ctx, r.Via, "taker", m.ID-1); err != nil {
-				t.Fatal(err)
-			}
-			r.Joins("owner", m, nil)
-			r.Must(nodes[0].TransferLeader(r.Ctx, "taker", "n1"))
-			r.Must(nodes[0].TransferLeader(r.Ctx, "owner", nodes[owner].Name()))
-			r.Owns(m.Email, "owner")
+		time.Sleep(20 * time.Second) // the fleet spreads its replicas and leaders over the new nodes
 
-			network.Hold(owner, 0, 100*time.Millisecond)
-			var first sync.WaitGroup
-			first.Go(func() {
-				if _, err := c.Put.Call(r.Ctx, r.Via, "taker", m); errors.Is(err, group.ErrDuplicate) {
-					refused++
-				}
-			})
-			time.Sleep(20 * time.Millisecond)
-			_, err := c.Leave.Call(r.Ctx, nodes[owner], "owner", m.ID)
+		// The answers of the owner's node are held back, so it must lead nothing else that the claim needs.
+		for shard, err := range nodes[0].Groups(r.Ctx, fleet.GroupFilter{Prefix: "raftfleet.index/email/"}) {
 			r.Must(err)
-			r.Joins("taker", m, nil)
-			first.Wait()
-			time.Sleep(time.Second)
+			r.Must(nodes[0].TransferLeader(r.Ctx, shard.Name, "n1"))
 		}
-		if refused == 0 {
-			t.Error("no first command was refused, so the second ones met no old refusal")
+		status, err := nodes[0].Status(r.Ctx)
+		r.Must(err)
+		owner, m := 1, clubMember{ID: 2, Email: "key", Age: 0}
+		if status.Catalog.Leader == nodes[owner].Name() {
+			owner = 2
 		}
+		r.Joins("owner", m, nil)
+		r.Must(nodes[0].TransferLeader(r.Ctx, "taker", "n1"))
+		r.Must(nodes[0].TransferLeader(r.Ctx, "owner", nodes[owner].Name()))
+		r.Owns(m.Email, "owner")
+
+		network.Hold(owner, 0, 400*time.Millisecond)
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(func() {
+			if _, err := c.Put.Call(r.Ctx, r.Via, "taker", m); !errors.Is(err, group.ErrDuplicate) {
+				t.Errorf("the first command returns %v, so the second one has met no old refusal", err)
+			}
+		})
+		// The owner may ask only n1 to confirm its read. It asks the other follower at its next tick.
+		time.Sleep(150 * time.Millisecond)
+		_, err = c.Leave.Call(r.Ctx, nodes[owner], "owner", m.ID)
+		r.Must(err)
+		r.Joins("taker", m, nil)
 	})
 }
