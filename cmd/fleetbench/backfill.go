@@ -84,6 +84,7 @@ type backfillResult struct {
 	CallsPerS   float64 `json:"calls_per_s"`
 	BasePerS    float64 `json:"calls_base_per_s"` // before the deploy
 	Ratio       float64 `json:"calls_ratio"`
+	CPUSeconds  float64 `json:"cpu_seconds"` // of all processes meanwhile, including the calls
 	Errors      int64   `json:"errors"`
 }
 
@@ -117,12 +118,13 @@ func newBackfillCommand() *cobra.Command {
 				{"all reached after", fmt.Sprintf("%12.1f s", b.Seconds)},
 				{"reached during the deploy", fmt.Sprintf("%12d", b.Early)},
 				{"calls a second meanwhile", fmt.Sprintf("%12.0f, %.2f of %.0f", b.CallsPerS, b.Ratio, b.BasePerS)},
+				{"CPU time meanwhile", fmt.Sprintf("%12.1f s", b.CPUSeconds)},
 				{"errors", fmt.Sprintf("%12d", b.Errors)},
 			})
 		},
 	}
 	b.options.flags(c, 100_000)
-	b.timeFlags(c.Flags())
+	b.Measured.flags(c.Flags())
 	c.Flags().IntVar(&b.Clients, "clients", 64, "callers in each process")
 	c.Flags().DurationVar(&b.settle, "settle", 90*time.Second, "time in which the objects leave the memory")
 	return c
@@ -156,8 +158,18 @@ func (b *backfill) run(cmd *cobra.Command) (err error) {
 	if err := b.deploy(ctx); err != nil {
 		return err
 	}
-	b.CallsPerS, err = b.callsWhile(ctx, func() error { return b.awaitExports(ctx) })
+	before, err := askAll[Usage](ctx, b.nodes, "Begin", func(i int) any { return b.Measured.in(i).Profiles })
+	if err != nil {
+		return err
+	}
+	if b.CallsPerS, err = b.callsWhile(ctx, func() error { return b.awaitExports(ctx) }); err != nil {
+		return err
+	}
 	b.Ratio = b.CallsPerS / max(b.BasePerS, 1)
+	after, err := askAll[Usage](ctx, b.nodes, "End", func(int) any { return true })
+	for i := range after {
+		b.CPUSeconds += (after[i].CPU - before[i].CPU).Seconds()
+	}
 	return err
 }
 
