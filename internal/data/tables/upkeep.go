@@ -63,7 +63,8 @@ func (t *Table) adopted(r *record, members Members) *record {
 	for _, name := range t.Consumers {
 		if !r.hasConsumer(name) && members.AllHave(t.Name, readerMark(name)) {
 			edit()
-			next.Consumers = append(next.Consumers, consumer{Name: name, Done: r.beforeFirst(), Sent: r.beforeFirst()})
+			before := r.Trimmed.Number // it also gets the items that a rewind has hidden, since an undo may return them
+			next.Consumers = append(next.Consumers, consumer{Name: name, Done: before, Sent: before})
 		}
 	}
 	return next

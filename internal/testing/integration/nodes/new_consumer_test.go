@@ -19,7 +19,7 @@ import (
 // exports is a type in two builds. Only the second has a consumer.
 type exports struct {
 	*testing.T
-	without, with group.Type
+	without, with *group.Definition[int]
 	pay           *group.Operation0[int, group.Position]
 
 	mu       sync.Mutex
@@ -28,7 +28,7 @@ type exports struct {
 
 func newExports(t *testing.T) *exports {
 	e := &exports{T: t, exported: make(map[string]bool)}
-	define := func() (group.Type, *group.StreamOf[string]) {
+	define := func() (*group.Definition[int], *group.StreamOf[string]) {
 		payers := group.DefineObject("payer", func() *int { return new(int) }).OnDemand(group.OnDemand{})
 		events := group.Stream[string](payers, "events")
 		e.pay = group.Command0WithMeta(payers, "pay", func(m group.Meta, _ *int) (group.Position, error) {
@@ -154,5 +154,25 @@ func TestHazard484_AVisitPassesAStuckObjectAndOutlastsTheCatalogsLeader(t *testi
 		f.open(5)
 		e.await(11)
 		e.awaitFinished(f.nodes[4])
+	})
+}
+
+func TestHazard484_ANewConsumerGetsTheItemsThatARewindHadHidden(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		e := newExports(t)
+		e.without.KeepHistory(time.Hour)
+		e.with.KeepHistory(time.Hour)
+		f := fleettest.Start(t, 1, e.without)
+		before := f.Now()
+		time.Sleep(time.Second)
+		e.add(f.Node(0), "payer/", 1)
+		paid := f.Now()
+		time.Sleep(time.Second)
+		testbed.Rewind(t, f.Node(0), view.RewindOptions{Type: "payer", To: before})
+		f.Deploy(0, e.with)
+		time.Sleep(time.Minute)
+		testbed.Rewind(t, f.Node(0), view.RewindOptions{Type: "payer", To: paid})
+		e.await(1)
 	})
 }
