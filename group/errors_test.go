@@ -70,6 +70,14 @@ func TestIsTemporary(t *testing.T) {
 		{returned(ErrTablesFull), true},
 		{returned(ErrTableLimit), false},
 		{ofMachine, false},
+		{errortable.ErrTransferAborted, true},
+		{errors.Join(context.DeadlineExceeded, errortable.ErrNoLeader), true},
+		{errortable.ErrNobodyToAsk, true},
+		{ErrTooManyPending, true},
+		{errors.Join(context.Canceled, errortable.ErrNobodyToAsk), false},
+		{&CallError{Outcome: Unknown, Err: errortable.ErrNoLeader}, false},
+		{context.DeadlineExceeded, false},
+		{errortable.ErrRefused, false},
 	} {
 		if got := IsTemporary(c.err); got != c.want {
 			t.Errorf("case %d, %v: %t", i, c.err, got)

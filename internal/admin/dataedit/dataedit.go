@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
@@ -148,16 +147,13 @@ func (ed *Editor) send(ctx context.Context, d typedef.Definition, object, key st
 	return outcome
 }
 
-// lasting are the refusals that end only when somebody acts, so that to wait would only hide them.
-var lasting = []error{group.ErrTablesFull, group.ErrStateTooLarge, group.ErrPanicked, group.ErrCannotEncode, group.ErrTooManyGroups}
-
 func failure(c *edit.Command, err error) relation.Outcome {
 	outcome, cause := group.OutcomeOf(err), err
 	if call, is := errors.AsType[*group.CallError](err); is && outcome == group.Final && call.Err != nil {
 		cause = call.Err
 	}
 	p := c.Place(cause.Error())
-	lasts := slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) }) || errors.Is(err, group.ErrInvalidArgument)
+	lasts := errortable.Any(err, (*errortable.Row).NeedsAction) || errors.Is(err, group.ErrInvalidArgument)
 	p.Split = errors.Is(err, group.ErrTableLimit) && !errors.Is(err, group.ErrTablesFull) || errors.Is(err, group.ErrKeyReused)
 	p.Retry = outcome == group.Unknown || !lasts && (outcome == group.NotProposed || errortable.IsRefusal(err))
 	return relation.Outcome{Problems: []relation.Problem{p}}

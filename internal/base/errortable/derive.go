@@ -111,6 +111,15 @@ func (r *Row) Matchable() bool { return r.Own == AsAnswer || r.Own == RejectsCom
 // Lasts reports whether the error keeps a call from being temporary, whatever else its error matches.
 func (r *Row) Lasts() bool { return r.Duration == UntilDeploy || r.Duration == Lasting }
 
+// IsTemporary reports whether the error can pass without a deploy, whatever the outcome of its attempt is.
+func (r *Row) IsTemporary() bool { return r.Duration == Temporary || r.Duration == UntilRoom }
+
+// NeedsAction reports whether the error is a refusal that ends only when somebody acts, so that waiting would only hide
+// it. One that a running deploy can end is not among them.
+func (r *Row) NeedsAction() bool {
+	return r.Key == Refusal && (r.Duration == UntilRoom || r.Duration == Lasting || r.Cause == bug)
+}
+
 // CauseOf returns the cause under which a call that has failed with err is counted. It is never Mistake.
 func CauseOf(err error) string {
 	if r := First(err, func(r *Row) bool { return r.Cause != Other && r.Cause != Mistake }); r != nil {

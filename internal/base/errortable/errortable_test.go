@@ -68,3 +68,12 @@ func TestAFixedLimitOfTablesIsNoRefusal(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyRefusalsThatNoWaitEndsNeedAction(t *testing.T) {
+	want := []error{ErrTablesFull, ErrStateTooLarge, ErrPanicked, ErrCannotEncode, ErrTooManyGroups}
+	for _, r := range rows {
+		if got := Any(r.Err, (*Row).NeedsAction); got != slices.Contains(want, r.Err) {
+			t.Errorf("%q needs action: %t", r.Err, got)
+		}
+	}
+}

@@ -11,6 +11,7 @@
 package errortable
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 )
@@ -84,8 +85,11 @@ type Duration uint8
 const (
 	// ByOutcome errors are temporary if the call's outcome is NotProposed.
 	ByOutcome Duration = iota + 1
-	// Temporary errors are so even if an operation has returned them, provided that it has changed nothing.
+	// Temporary errors are so even if an operation has returned them, provided that it has changed nothing. They are
+	// also temporary in an administrative request, which has no outcome.
 	Temporary
+	// UntilRoom errors are Temporary, but usually last until somebody deletes data or raises a limit.
+	UntilRoom
 	// UntilDeploy errors last until the program is fixed or deployed.
 	UntilDeploy
 	// Lasting errors need a different call.
@@ -169,6 +173,8 @@ const (
 	Mistake = "mistake"
 	// Other is the Cause of an error that has no more specific one.
 	Other = "other"
+	// bug is the Cause of an error that only a fix of the program ends.
+	bug = "bug"
 )
 
 var rows []Row
@@ -194,7 +200,7 @@ func addInternal(r Row) error {
 
 // addAdministrative adds an error that is no part of any command, which decides all that concerns commands.
 func addAdministrative(r Row) error {
-	r.Outcome, r.Earlier, r.Duration, r.Retry = Unknown, Open, ByOutcome, NoRetry
+	r.Outcome, r.Earlier, r.Duration, r.Retry = Unknown, Open, cmp.Or(r.Duration, ByOutcome), NoRetry
 	r.Key, r.Own, r.Cause = Stored, AsText, Other
 	return add(r)
 }

@@ -137,7 +137,8 @@ var (
 	})
 	ErrTransferAborted = addAdministrative(Row{
 		Err:    errors.New("the leadership was not transferred: the new leader has not caught up or does not answer"),
-		Origin: Fleet, HTTP: unavailable.remedy("the member takes over once it has caught up: see fleetctl group show"),
+		Origin: Fleet, Duration: Temporary,
+		HTTP: unavailable.remedy("the member takes over once it has caught up: see fleetctl group show"),
 	})
 )
 
@@ -163,7 +164,7 @@ var (
 	})
 	ErrTooManyGroups = add(Row{
 		Err:     errors.New("the fleet has too many groups of this type: remove some, or raise the type's limit"),
-		Outcome: NotProposed, Earlier: Open, Duration: Temporary, Retry: NoRetry, Key: Refusal, Own: AsAnswer,
+		Outcome: NotProposed, Earlier: Open, Duration: UntilRoom, Retry: NoRetry, Key: Refusal, Own: AsAnswer,
 		Origin: Fleet, Cause: "groups", HTTP: refused,
 		Name: "group.ErrTooManyGroups", Advice: "Later", Meaning: "The type has reached `MaxGroups` or `MaxLingering`",
 	})
@@ -242,7 +243,7 @@ var (
 	ErrPanicked = add(Row{
 		Err:     errors.New("the operation panicked: find its stack in the log of the node that ran it"),
 		Outcome: Unknown, Earlier: Open, Duration: UntilDeploy, Retry: NoRetry, Key: Refusal, Own: AsAnswer,
-		Origin: Operation, Cause: "bug", HTTP: byOutcome,
+		Origin: Operation, Cause: bug, HTTP: byOutcome,
 		Name: "group.ErrPanicked", Advice: "After a deploy", Meaning: "The command or query panicked",
 	})
 	ErrStateTooLarge = add(Row{
@@ -256,7 +257,7 @@ var (
 	ErrCannotEncode = add(Row{
 		Err:     errors.New("the command made a value that cannot be encoded: see group.Define"),
 		Outcome: Unknown, Earlier: Open, Duration: UntilDeploy, Retry: NoRetry, Key: Refusal, Own: AsAnswer,
-		Origin: Operation, Cause: "bug", HTTP: byOutcome,
+		Origin: Operation, Cause: bug, HTTP: byOutcome,
 		Name: "group.ErrCannotEncode", Advice: "After a deploy",
 		Meaning: "The new state or the result cannot be encoded",
 	})
@@ -268,7 +269,7 @@ var (
 	})
 	ErrTablesFull = add(Row{
 		Err:     fmt.Errorf("delete rows, or raise MaxTableBytes: %w", ErrTableLimit),
-		Outcome: Unknown, Earlier: Open, Duration: Temporary, Retry: NoRetry, Key: Refusal, Own: AsAnswer,
+		Outcome: Unknown, Earlier: Open, Duration: UntilRoom, Retry: NoRetry, Key: Refusal, Own: AsAnswer,
 		Origin: Tables, Cause: "table_limit", HTTP: byOutcome.code("table_limit"),
 		Name: "group.ErrTablesFull", Advice: "Once there is room",
 		Meaning: "The object's tables have reached `MaxTableBytes`",
@@ -359,17 +360,17 @@ var (
 var (
 	ErrNoLeader = addInternal(Row{
 		Err:     errors.New("the group has no leader: see its status for the members that are missing"),
-		Outcome: Unknown, Earlier: Open, Duration: ByOutcome, Retry: NoRetry, Cause: Other,
+		Outcome: Unknown, Earlier: Open, Duration: Temporary, Retry: NoRetry, Cause: Other,
 		HTTP: unavailable.remedy("fleetctl doctor shows what is missing"),
 	})
 	ErrNobodyToAsk = addInternal(Row{
 		Err:     errors.New("no node of the fleet can do this now"),
-		Outcome: Unknown, Earlier: Open, Duration: ByOutcome, Retry: Anywhere, Cause: Other,
+		Outcome: Unknown, Earlier: Open, Duration: Temporary, Retry: Anywhere, Cause: Other,
 		HTTP: unavailable.remedy("fleetctl doctor shows what is missing"),
 	})
 	ErrNotActive = addInternal(Row{
 		Err:     errors.New("this node is not active in a fleet: activate it first"),
-		Outcome: Unknown, Earlier: Open, Duration: ByOutcome, Retry: ByClient, Cause: Other, HTTP: unavailable,
+		Outcome: Unknown, Earlier: Open, Duration: Temporary, Retry: ByClient, Cause: Other, HTTP: unavailable,
 	})
 	ErrNodeClosed = addInternal(Row{
 		Err:     errors.New("the node is closed"),

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -56,7 +57,10 @@ var commandRefusals = refusals[:6]
 // AsAnswer keeps the error of a query, or of a state machine's command, from passing for a refusal by the fleet. The
 // router would run the query again, and the caller of the command would think that nothing was applied.
 func AsAnswer(err error) error {
-	if errors.Is(err, group.ErrSessionExpired) || errors.Is(err, group.ErrTooManySessions) || errors.Is(err, group.ErrOverloaded) {
+	passesForRefusal := func(r *errortable.Row) bool {
+		return r.Own != errortable.RejectsCall && slices.Contains(commandRefusals, r.Err)
+	}
+	if errortable.Any(err, passesForRefusal) {
 		return errorid.Attach(&opaqueError{text: err.Error()}, errorid.Of(err))
 	}
 	return err

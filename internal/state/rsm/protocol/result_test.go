@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
 )
@@ -93,6 +94,17 @@ func TestAnAnswerHasAnIdentityOnlyOnceAllMembersCanReadIt(t *testing.T) {
 	for n := range len(whole) - len(old) {
 		if _, err := DecodeResult(whole[:n]); !errors.Is(err, binfmt.ErrMalformed) {
 			t.Errorf("after %d bytes: %v", n, err)
+		}
+	}
+}
+
+// The answers of state machines are stored, so a change of this set needs a new cluster version.
+func TestAsAnswerHidesOnlyTheErrorsThatPassForARefusal(t *testing.T) {
+	for _, r := range errortable.Rows() {
+		want := errors.Is(r.Err, group.ErrSessionExpired) || errors.Is(r.Err, group.ErrTooManySessions) ||
+			errors.Is(r.Err, group.ErrOverloaded)
+		if hidden := AsAnswer(r.Err) != r.Err; hidden != want {
+			t.Errorf("%q is hidden: %t", r.Err, hidden)
 		}
 	}
 }
