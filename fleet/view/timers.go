@@ -39,7 +39,7 @@ type FailingTimers struct {
 	Failing    int             `json:"failing"`    // their failing timers
 	Failed     int             `json:"failed"`     // their failed timers
 	Objects    []FailingObject `json:"objects"`    // the first ones by name
-	Unanswered []string        `json:"unanswered"` // nodes whose objects are missing, because they did not answer
+	Unanswered []string        `json:"unanswered"` // nodes that did not answer, and whose objects may be missing
 }
 
 // FailingObject counts the failing and the failed timers of an object, and describes one of them.

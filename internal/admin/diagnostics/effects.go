@@ -33,11 +33,11 @@ func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about api.
 	filter := effects.Filter{Group: about.Group, Type: about.Type, Action: about.Action, ID: about.Effect}
 	r := Effects{Filter: filter, Limit: listLimit(about.Limit), Failing: about.Failing}
 	ns, now := catalog.NamesOf(c.Nodes()), in.Exec.Now()
-	v := view.Effects{Oldest: []view.PendingEffect{}, Unanswered: []string{}}
+	v, answers := view.Effects{Oldest: []view.PendingEffect{}}, make(answered)
 	listed := make(map[string]bool) // a former leader may not know yet that it is one
 	askAll(ctx, in, rpc.EncodeRequest(rpc.OpEffects, r), func() effects.List { return in.EffectsHere(r) }, func(node ident.NodeID, l effects.List, err error) {
+		answers[node] = err == nil
 		if err != nil {
-			v.Unanswered = append(v.Unanswered, ns.Of(node))
 			return
 		}
 		if about.Failing {
@@ -60,7 +60,7 @@ func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about api.
 			})
 		}
 	})
-	slices.Sort(v.Unanswered)
+	v.Unanswered = answers.missing(c, about.Group, about.Type)
 	slices.SortStableFunc(v.Oldest, func(a, b view.PendingEffect) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Group, b.Group))
 	})

@@ -41,11 +41,11 @@ func (in *Inspector) MessagesHere(r Messages) (v view.Messages) {
 }
 
 func (in *Inspector) messages(ctx context.Context, c *catalog.Machine, about api.About) (view.Messages, error) {
-	r, names := Messages{about.Group, listLimit(about.Limit)}, catalog.NamesOf(c.Nodes())
-	v := view.Messages{Oldest: []view.WaitingMessage{}, Unanswered: []string{}}
+	r := Messages{about.Group, listLimit(about.Limit)}
+	v, answers := view.Messages{Oldest: []view.WaitingMessage{}}, make(answered)
 	askAll(ctx, in, rpc.EncodeRequest(rpc.OpMessages, r), func() view.Messages { return in.MessagesHere(r) }, func(node ident.NodeID, there view.Messages, err error) {
+		answers[node] = err == nil
 		if err != nil {
-			v.Unanswered = append(v.Unanswered, names.Of(node))
 			return
 		}
 		v.Total, v.Oldest = v.Total+there.Total, append(v.Oldest, there.Oldest...)
@@ -58,7 +58,7 @@ func (in *Inspector) messages(ctx context.Context, c *catalog.Machine, about api
 		}
 		return again
 	})
-	slices.Sort(v.Unanswered)
+	v.Unanswered = answers.missing(c, "", "") // any group may have a message for the one that was asked about
 	slices.SortFunc(v.Oldest, func(a, b view.WaitingMessage) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
 	})

@@ -37,12 +37,13 @@ func (in *Inspector) FailingTimersHere(q api.About) (v view.FailingTimers) {
 }
 
 func (in *Inspector) failingTimers(ctx context.Context, c *catalog.Machine, q api.About) (view.FailingTimers, error) {
-	v, names := view.FailingTimers{Objects: []view.FailingObject{}, Unanswered: []string{}}, catalog.NamesOf(c.Nodes())
+	v := view.FailingTimers{Objects: []view.FailingObject{}}
 	listed := make(map[string]bool) // two nodes may disagree about the leader
 	here := func() view.FailingTimers { return in.FailingTimersHere(q) }
+	answers := make(answered)
 	take := func(node ident.NodeID, there view.FailingTimers, err error) {
-		if err != nil && in.Peers.Hears(node) { // other voters answer for a node that is down
-			v.Unanswered = append(v.Unanswered, names.Of(node))
+		if err == nil || in.Peers.Hears(node) { // other voters answer for a node that is down
+			answers[node] = err == nil
 		}
 		v.Total, v.Failing, v.Failed = v.Total+there.Total, v.Failing+there.Failing, v.Failed+there.Failed
 		for _, o := range there.Objects {
@@ -55,7 +56,7 @@ func (in *Inspector) failingTimers(ctx context.Context, c *catalog.Machine, q ap
 		}
 	}
 	askAll(ctx, in, rpc.EncodeRequest(rpc.OpFailingTimers, q), here, take)
-	slices.Sort(v.Unanswered)
+	v.Unanswered = answers.missing(c, q.Group, q.Type)
 	slices.SortFunc(v.Objects, func(a, b view.FailingObject) int { return cmp.Compare(a.Group, b.Group) })
 	v.Objects = v.Objects[:min(len(v.Objects), listLimit(q.Limit))]
 	return v, nil

@@ -3,6 +3,7 @@ package calls_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -252,5 +253,45 @@ func TestHazard481_ALostTimerRaisesAnEvent(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		s.expect("after its end", 0, 0, 0)
 		expectLoss(2, 10_001, "RemoveAfter")
+	})
+}
+
+func TestHazard481_AListWithoutSomeObjectsSaysSo(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		s := newSubscriptions(t, group.OnDemand{})
+		s.start(3)
+		n, ctx := s.Node(0), t.Context()
+		noErrors(t, n.AddConsensusGroup(ctx, "plan/alone", 1, s.typ))
+		s.add("plan/alone", signUp{Timers: 1})
+		s.add("plan/safe", signUp{Timers: 1})
+		s.useUpTries()
+		host := s.Leader("plan/alone")
+		n, down := s.Node((host+1)%3), []string{s.Node(host).Name()}
+		s.Stop(host)
+		time.Sleep(10 * time.Second)
+
+		timers, err := n.FailingTimers(ctx, "", "", 0)
+		effects, effectsErr := n.Effects(ctx, view.EffectFilter{}, 0)
+		otherType, typeErr := n.FailingTimers(ctx, "other", "", 0)
+		noErrors(t, err, effectsErr, typeErr)
+		if timers.Failed != 1 || !slices.Equal(timers.Unanswered, down) || !slices.Equal(effects.Unanswered, down) {
+			t.Errorf("timers: %+v, effects: %+v; want them to name %s", timers, effects, down)
+		}
+		if len(otherType.Unanswered) > 0 {
+			t.Errorf("no object of another type is missing, but the list is %+v", otherType)
+		}
+		s.fixed.Store(true)
+		if retried, err := n.RetryTimers(ctx, view.FailingTimerFilter{}); retried != 1 || err == nil {
+			t.Errorf("%d timers are retried with the error %v, want 1 and an error", retried, err)
+		}
+		if _, err := n.RetryTimers(ctx, view.FailingTimerFilter{Group: "plan/alone"}); err == nil {
+			t.Error("the retry of an object that is down succeeds")
+		}
+		noErrors(t, errorIn(n.RetryTimers(ctx, view.FailingTimerFilter{Group: "plan/safe"})))
+
+		s.Start(host)
+		time.Sleep(30 * time.Second)
+		s.retry(1, "plan/alone", 1)
 	})
 }
