@@ -97,7 +97,7 @@ func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, offer applie
 	if asleep && m.applier.UnloadAfter() > 0 && !m.applier.Leadership.HasEffects() {
 		mark = m.applier.MarkAt(index)
 	}
-	if !m.stay.early.Load() {
+	if !m.stay.early.Load() || mark.Trouble != nil { // that mark needs a write of its own, after the snapshot
 		return mark, nil
 	}
 	return mark, func(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool {

@@ -12,7 +12,7 @@ import (
 )
 
 // An object with failing or failed timers is unloaded like any other, and a summary of them stays in memory on all its
-// members. It gets no idle mark, so a start loads it and makes the summary again.
+// members. Their idle marks have that summary too, so a start need not load them.
 
 // A TimerTrouble is that of one object.
 type TimerTrouble struct {
@@ -36,6 +36,9 @@ func (h *Reports) TimerTroubles() (all []TimerTrouble) {
 		var voters []consensus.Member
 		if m, u := h.find(g); u != nil {
 			info, found, voters = h.directory.infoOf(g, u), u.Common.TimerTrouble, u.AppendVoters(nil)
+			if c := u.Common; c.LeaderBeforeStart != 0 && h.directory.health.peers.Runs(c.LeaderBeforeStart, c.LeaderBoot) {
+				info.Leader = c.LeaderBeforeStart
+			}
 		} else if m != nil && m.published().Config != nil {
 			info, found, voters = *m.published(), m.applier.TimerTrouble(), m.published().Config.Voters
 		}

@@ -109,6 +109,10 @@ func (l *eventLoop) unload(m *member) {
 	large := a.Snapshots.SnapshotSize() >= a.Config().SnapshotLeast && !a.Snapshots.Bloated()
 	stored := m.applier.ReplaysQuickly(m.core) && (saved == m.core.LastIndex() || large)
 	mark := m.applier.MarkAt(m.core.LastIndex())
+	if t := mark.Trouble; t != nil {
+		t.Leader = m.published().Leader
+		t.Boot = h.Health.peers.Of(t.Leader).Boot
+	}
 	startLoads := mark.Index == 0 || m.recallsBehind()
 	full, tail := h.wal.Full(), false
 	if (full || h.Health.StoreFull()) && m.applier.ReplaysQuickly(m.core) {
@@ -120,7 +124,7 @@ func (l *eventLoop) unload(m *member) {
 		makesRoom := m.stay.called && m.stay.early.Load() && m.role == consensus.Leader
 		tail = !startLoads && makesRoom && h.loader.tails.LeaderKeepsTail(m.core, a, &m.disk, mark)
 	}
-	if !tail && (!stored || !startLoads && m.disk.Mark().IdleMark != mark) {
+	if !tail && (!stored || !startLoads && !m.disk.Mark().Equal(mark)) {
 		switch {
 		case !a.Snapshots.MaySnapshot(l.now()):
 		case !m.core.Asleep(): // a message of this iteration has woken it, and its last entries may never be committed

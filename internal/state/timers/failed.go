@@ -13,10 +13,10 @@ const (
 
 // A Failure describes the errors that a timer's command has returned in a row. It is replaced, never changed.
 type Failure struct {
-	Count uint64 // also over several runs of a recurring timer
-	Since int64  // the time of the first one, in ns since 1970
-	Error string // the last one
-	Final bool   // no retry is left
+	Count uint64 `msgpack:"n"` // also over several runs of a recurring timer
+	Since int64  `msgpack:"s"` // the time of the first one, in ns since 1970
+	Error string `msgpack:"e"` // the last one
+	Final bool   `msgpack:"f"` // no retry is left
 }
 
 // Failed reports whether the timer has used up its retries. It is then no longer pending, and waits for an operator.
@@ -115,14 +115,19 @@ func (t *Timers) failedAnd(others iter.Seq[*Timer]) iter.Seq[*Timer] {
 	}
 }
 
-// A Trouble sums up the failing and the failed timers of a group. It stays in memory while the group is unloaded.
-type Trouble struct{ Failing, Failed Sample }
+// A Trouble sums up the failing and the failed timers of a group. It stays in memory while the group is unloaded, and
+// is stored for the next start.
+type Trouble struct {
+	Failing Sample `msgpack:"g"`
+	Failed  Sample `msgpack:"d"`
+}
 
 // A Sample counts timers, and describes the first of them.
 type Sample struct {
-	Timers         int
-	Operation, Key string
-	Failure        Failure
+	Timers    int     `msgpack:"n"`
+	Operation string  `msgpack:"o"`
+	Key       string  `msgpack:"k"`
+	Failure   Failure `msgpack:"f"`
 }
 
 // Trouble returns the zero value if no timer is failing or has failed.

@@ -19,7 +19,7 @@ var recurringMutants = []Mutant{
 	},
 	{
 		Name: "start-forgets-failed-timers", Hazard: 481, File: "internal/replica/engine/applier/due.go", Level: ByTest,
-		Old: "case a.TimerTrouble() != nil:", New: "case false:",
+		Old: "t != nil && mark.Index != 0 {", New: "t != nil && false {",
 		Why:      "the model does not read reports",
 		CaughtBy: "./internal/testing/integration/calls -run ^TestHazard481_AFailedTimerIsKeptAndReported",
 	},

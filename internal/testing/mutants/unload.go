@@ -186,7 +186,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "restart-loads-what-has-nothing-to-do", Hazard: 131, File: "internal/replica/engine/unload.go", Level: ByTest,
-		Old: "!startLoads && m.disk", New: "saved != m.core.LastIndex() && !startLoads && m.disk",
+		Old: "!startLoads && !m.disk", New: "saved != m.core.LastIndex() && !startLoads && !m.disk",
 		Why:      "it only costs time, and only if there are very many such groups",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard131_",
 	},

@@ -83,9 +83,16 @@ func (a *Applier) UnloadAfter() time.Duration {
 // MarkAt returns the mark for the state as it was published last. Release 2 would leave a member with timers on disk for good, so such a member gets
 // none while a node may go back to that release.
 func (a *Applier) MarkAt(index uint64) durable.IdleMark {
+	mark := a.dueMarkAt(index)
+	if t := a.TimerTrouble(); t != nil && mark.Index != 0 {
+		mark.Trouble = &durable.TimerTrouble{Timers: *t}
+	}
+	return mark
+}
+
+func (a *Applier) dueMarkAt(index uint64) durable.IdleMark {
 	switch timers := a.TimerCount(); {
 	case a.Sealed() != 0:
-	case a.TimerTrouble() != nil: // a start must load the member to report them
 	case a.Ledger().EndsAt != 0: // to a start, the end of a dormant group is like a timer
 		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: a.Ledger().EndsAt, Timers: 1}}
 	case timers == 0 && a.RemoveAfter() == 0:

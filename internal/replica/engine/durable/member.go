@@ -45,7 +45,7 @@ func (m *Member) Init(d *Disk, spec *Spec, r *Record) {
 	atomics.Store(&m.savedVote, &noVote)
 	atomics.Store(&m.mark, &noMark)
 	if r.Idle != 0 {
-		atomics.Store(&m.mark, &StoredMark{IdleMark{r.Idle, *cmp.Or(r.Due, new(store.Due))}, true})
+		atomics.Store(&m.mark, &StoredMark{IdleMark{r.Idle, *cmp.Or(r.Due, new(store.Due)), r.Trouble}, true})
 	}
 }
 
@@ -135,6 +135,7 @@ func (m *Member) SaveRecord(fenced func() uint64) error {
 	}
 	mark := atomics.Load(&m.mark)
 	r := Record{Spec: *m.spec, Fenced: fenced(), Differs: m.Differs(), Idle: mark.Index, Lease: atomics.Load(&m.lease)}
+	r.Trouble = mark.Trouble
 	if mark.Due.Time != 0 {
 		r.Due = &mark.Due
 	}

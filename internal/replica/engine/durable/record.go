@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -39,11 +40,12 @@ type Peer struct {
 // Record is what the node's store has about a member.
 type Record struct {
 	Spec
-	Fenced  uint64     `msgpack:"fenced,omitempty"`  // number of the recovery that fences the member
-	Differs *string    `msgpack:"differs,omitempty"` // why the member was stopped for good
-	Idle    uint64     `msgpack:"idle,omitempty"`    // see IdleMark
-	Due     *store.Due `msgpack:"due,omitempty"`
-	Lease   *Lease     `msgpack:"lease,omitempty"` // nil unless it has changed since Spec.Config
+	Fenced  uint64        `msgpack:"fenced,omitempty"`  // number of the recovery that fences the member
+	Differs *string       `msgpack:"differs,omitempty"` // why the member was stopped for good
+	Idle    uint64        `msgpack:"idle,omitempty"`    // see IdleMark
+	Due     *store.Due    `msgpack:"due,omitempty"`
+	Trouble *TimerTrouble `msgpack:"trouble,omitempty"`
+	Lease   *Lease        `msgpack:"lease,omitempty"` // nil unless it has changed since Spec.Config
 }
 
 // Key returns the member's key in the store.
@@ -80,6 +82,24 @@ func (s *Spec) FirstLeader() consensus.MemberID {
 type IdleMark struct {
 	Index uint64 // 0: there is none
 	Due   store.Due
+	// Trouble is nil unless timers are failing or have failed. Such a mark fits only into the record.
+	Trouble *TimerTrouble
+}
+
+// A TimerTrouble lets a node that has started report the failing and failed timers of a member without loading it.
+type TimerTrouble struct {
+	Timers timers.Trouble `msgpack:"t"`
+	// Leader and Boot name the process that led the group. It reports these timers itself for as long as it runs.
+	Leader ident.NodeID `msgpack:"l,omitempty"`
+	Boot   uint64       `msgpack:"b,omitempty"`
+}
+
+// Equal reports whether two marks say the same.
+func (m IdleMark) Equal(o IdleMark) bool {
+	if m.Trouble != nil && o.Trouble != nil && *m.Trouble == *o.Trouble {
+		o.Trouble = m.Trouble
+	}
+	return m == o
 }
 
 // StoredMark is an IdleMark on disk.
@@ -91,7 +111,7 @@ type StoredMark struct {
 // NewerMark returns the mark of a member's snapshot if that is newer than the one in its record.
 func NewerMark(recorded IdleMark, s *store.Snapshot) StoredMark {
 	if s.Idle && s.Index > recorded.Index {
-		return StoredMark{IdleMark: IdleMark{s.Index, s.Due}}
+		return StoredMark{IdleMark: IdleMark{Index: s.Index, Due: s.Due}}
 	}
 	return StoredMark{recorded, recorded.Index != 0}
 }

@@ -40,7 +40,7 @@ func (s *Written) ChangesRows() bool {
 // Header returns what the store keeps beside the body.
 func (s *Written) Header(meta consensus.SnapshotMeta, voted Vote) store.Snapshot {
 	config, mark := meta.Config.AppendBinary(nil), s.Mark
-	if len(config) > store.MaxConfigBytes-store.DueBytes {
+	if len(config) > store.MaxConfigBytes-store.DueBytes || mark.Trouble != nil {
 		mark = IdleMark{} // it goes into the record
 	}
 	return store.Snapshot{

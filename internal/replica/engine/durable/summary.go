@@ -22,6 +22,7 @@ type Summary struct {
 	Differs *string        `msgpack:"differs"`
 	Idle    uint64         `msgpack:"idle"`
 	Due     store.Due      `msgpack:"due"`
+	Trouble *TimerTrouble  `msgpack:"trouble"` // only together with Idle
 }
 
 // rareFields are the encoded names of the fields of a Summary that most records lack.

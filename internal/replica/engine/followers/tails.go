@@ -73,7 +73,7 @@ func MayFollow(core *consensus.Core, a *applier.Applier, rested consensus.Rested
 
 // mayHaveTail reports whether the member is a small object in which nothing goes on.
 func mayHaveTail(a *applier.Applier) bool {
-	if !a.IsObject() || !feature.Tails.In(a.Rules()) {
+	if !a.IsObject() || !feature.Tails.In(a.Rules()) || a.TimerTrouble() != nil {
 		return false
 	}
 	ledger := a.Ledger()
@@ -85,7 +85,7 @@ func mayHaveTail(a *applier.Applier) bool {
 func (t *Tails) LeaderKeepsTail(
 	core *consensus.Core, a *applier.Applier, disk *durable.Member, mark durable.IdleMark,
 ) bool {
-	if !mayHaveTail(a) || !t.hasRoom() || disk.Damaged() || a.Reconfigured() {
+	if !mayHaveTail(a) || !t.hasRoom() || disk.Damaged() || a.Reconfigured() || disk.Mark().Trouble != nil {
 		return false
 	}
 	stored, removeAfter := disk.Mark().IdleMark, time.Duration(a.RemoveAfter())

@@ -113,7 +113,7 @@ func (b *Batch) writeSnapshot(m *member, patient bool, done func(error)) {
 	meta.Term, _ = core.TermOf(meta.Index)
 	s := durable.Written{Patient: patient}
 	if mark := m.Disk.Mark(); mark.Index == m.was.Index {
-		s.Mark = durable.IdleMark{Index: meta.Index, Due: mark.Due}
+		s.Mark = durable.IdleMark{Index: meta.Index, Due: mark.Due, Trouble: mark.Trouble}
 	}
 	body := m.Snapshot.Body.Bytes()
 	err := snaphead.PassInSnapshot(body, m.Snapshot.Index, meta.Index)

@@ -56,6 +56,8 @@ type Common struct {
 	Follows    bool // it may take messages of its leader without a load, see Table.Follow
 	// TimerTrouble is nil unless timers are failing or have failed. Only such a member has a Common of its own.
 	TimerTrouble *timers.Trouble
+	// LeaderBeforeStart decides only who reports that trouble. LeaderBoot then belongs to it, see durable.TimerTrouble.
+	LeaderBeforeStart ident.NodeID
 }
 
 // CountTimers returns the number of timers that an Unloaded reports.

@@ -75,7 +75,7 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		}
 		w.types[r.Type] = typ
 	}
-	mark := durable.NewerMark(durable.IdleMark{Index: r.Idle, Due: r.Due}, s)
+	mark := durable.NewerMark(durable.IdleMark{Index: r.Idle, Due: r.Due, Trouble: r.Trouble}, s)
 	if !typ.mayRest || typ.removeAfter != 0 && mark.Due.Time == 0 { // the build that wrote the mark had no RemoveAfter
 		return false
 	}
@@ -110,6 +110,9 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		Tail: tail,
 	}
 	w.common = residency.Common{Type: r.Type, Member: r.Member, Term: logged.State.Term, Unlogged: !ok}
+	if t := mark.Trouble; t != nil {
+		w.common.TimerTrouble, w.common.LeaderBeforeStart, w.common.LeaderBoot = &t.Timers, t.Leader, t.Boot
+	}
 	w.stays = residency.Unloaded{Numbers: numbers, Name: r.Name, Nodes: config.nodes, Common: &w.common}
 	n.Add(r.Group, &w.stays)
 	return true

@@ -295,3 +295,44 @@ func TestHazard481_AListWithoutSomeObjectsSaysSo(t *testing.T) {
 		s.retry(1, "plan/alone", 1)
 	})
 }
+
+func TestAStartLoadsNoObjectForItsFailedTimers(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		s := newSubscriptions(t, group.OnDemand{})
+		s.start(3)
+		const objects = 6
+		for i := range objects {
+			s.add(fmt.Sprint("plan/", i), signUp{Timers: 1})
+		}
+		s.useUpTries()
+		restart := func(failed int, nodes ...int) {
+			t.Helper()
+			time.Sleep(30 * time.Second)
+			s.Stop(nodes...)
+			s.Start(nodes...)
+			for i := range objects {
+				g, err := s.Node(nodes[0]).GroupStatus(t.Context(), fmt.Sprint("plan/", i))
+				if !g.Unloaded {
+					t.Fatalf("after a restart of %v, the object is %+v, %v", nodes, g, err)
+				}
+			}
+			time.Sleep(30 * time.Second)
+			s.expect(fmt.Sprint("after a restart of ", nodes), nodes[0], 0, failed)
+		}
+		for node := range 3 {
+			restart(objects, node)
+		}
+		restart(objects, 0, 1, 2)
+
+		s.Stop(2) // it misses the retry, so its summaries become wrong
+		time.Sleep(10 * time.Second)
+		s.fixed.Store(true)
+		noErrors(t, errorIn(s.Node(0).RetryTimers(t.Context(), view.FailingTimerFilter{})))
+		time.Sleep(30 * time.Second)
+		s.Start(2)
+		time.Sleep(30 * time.Second)
+		s.expect("after a node has missed the retry", 2, 0, 0)
+		restart(0, 0, 1, 2)
+	})
+}
