@@ -99,6 +99,7 @@ type Node struct {
 	indexes      *indexes.Service
 	drainer      *drain.Drainer
 	events       *events.Log
+	losses       recentLosses
 	elections    *events.Log           // won by this node
 	reloadFailed atomic.Pointer[error] // of the last reload
 	admission    admission.Control

@@ -12,10 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
-	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
 const (
@@ -25,7 +23,8 @@ const (
 
 // FailingTimers lists the objects whose timers are failing or have failed, also those that are unloaded. The list is
 // sorted by name, and begins behind the name after, which may be empty. An empty typeName selects all types. limit is
-// at most 1000; 0 means 20. [Node.Timers] lists the single timers of an object.
+// at most 1000; 0 means 20. [Node.Timers] lists the single timers of an object. Objects may be missing if the
+// answer names nodes in Unanswered.
 func (n *Node) FailingTimers(ctx context.Context, typeName, after string, limit int) (view.FailingTimers, error) {
 	return api.Ask(ctx, n.questions, api.FailingTimers, api.About{Type: typeName, After: after, Limit: limit})
 }
@@ -34,7 +33,8 @@ func (n *Node) FailingTimers(ctx context.Context, typeName, after string, limit 
 // how many. It does not wait for them to fire. An empty filter selects all such timers of the fleet.
 //
 // An error for one object does not stop the work on the others, and RetryTimers can be called again. The errors are
-// those of a command, and [group.ErrTooManyPending] if an object has no room for more pending timers.
+// those of a command, and [group.ErrTooManyPending] if an object has no room for more pending timers. It also returns
+// an error if it may have missed objects because their nodes are down.
 func (n *Node) RetryTimers(ctx context.Context, f view.FailingTimerFilter) (int, error) {
 	retried, err := n.retryTimers(ctx, f, false)
 	return retried, failed(err, "retry timers")
@@ -48,7 +48,7 @@ func (n *Node) retryTimers(ctx context.Context, f view.FailingTimerFilter, disca
 		page, err := api.Ask(ctx, n.questions, api.FailingTimers, about)
 		if err == nil && len(page.Unanswered) > 0 {
 			silent := strings.Join(page.Unanswered, ", ")
-			first = cmp.Or(first, fmt.Errorf("the objects on %s are left out: %w", silent, rpc.ErrNobodyToAsk))
+			first = cmp.Or(first, fmt.Errorf("no answer from %s, so objects may be left out: %w", silent, rpc.ErrNobodyToAsk))
 		}
 		err = cmp.Or(err, n.exec.Each(len(page.Objects), retriedAtOnce, func(i int) error {
 			changed, err := n.retryTimersOf(ctx, &page.Objects[i], request)
@@ -85,21 +85,4 @@ func (n *Node) retryTimersOf(ctx context.Context, o *view.FailingObject, r proto
 		}
 	}
 	return changed, nil
-}
-
-// timersLost raises the event for failed timers that an object has lost.
-func (n *Node) timersLost(name string, cause trouble.LossCause, lost timers.Sample) {
-	why := "the object has no room for more failed timers"
-	switch cause {
-	case trouble.LostToRemoveAfter:
-		why = "RemoveAfter has ended the object"
-	case trouble.LostToUpgrade:
-		why = "failed timers are kept only once all nodes are upgraded from release 7"
-	}
-	which := fmt.Sprintf("timer %s with the key %q", lost.Operation, lost.Key)
-	if lost.Timers > 1 {
-		which += fmt.Sprintf(" and %d more", lost.Timers-1)
-	}
-	detail := fmt.Sprintf("%s: %s; its last error was: %s", which, why, lost.Failure.Error)
-	n.events.Add(view.Event{Kind: "timer_lost", Node: n.cfg.Name, Group: name, Detail: detail})
 }

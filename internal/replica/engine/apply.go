@@ -23,7 +23,7 @@ func (m *member) enqueueCommitted(entries []consensus.Entry) {
 	}
 	m.handedOver = entries[len(entries)-1].Index
 	more := m.core.Role() == consensus.Follower && m.handedOver == m.core.HardState().Commit && m.handedOver < m.core.LastIndex()
-	m.loop.apply(m.applier.Commit(entries, &m.inflight, more))
+	m.loop.apply(m.applier.Commit(entries, &m.inflight, m.core.Role() == consensus.Leader, more))
 }
 
 // resumeApplying has the entries applied that a follower has put off. That is due at each tick, and as soon as the member gets no more ticks.

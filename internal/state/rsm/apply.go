@@ -36,7 +36,8 @@ type Output struct {
 	Started, Stopped []*timers.Effect // the effects that are pending now, and that no longer are
 	Last             *State           // only for queries: the last state of a group that has become dormant
 	Equal            uint64           // the last index at which all checksums were equal
-	Lost             timers.Sample    // the failed timers of an object that has ended for lack of use
+	Lost             *timers.Sample   // the failed timers, if any, of an object that has ended for lack of use
+	Unkept           *timers.Sample   // a failed timer for which the object has no room
 }
 
 // A Consumer gets each Output in the order of the log. It must not keep it. Meanwhile the state can be queried and captured.
@@ -272,7 +273,9 @@ func (c *command) applyControl(it *protocol.Item) ([]byte, error) {
 		c.RemoveEffect(s.Effects.Get(number))
 	case protocol.ItemEndUnused:
 		if c.out.Item == 0 && c.index == number+1 && s.roughPhase().Does(lifecycle.EndUnused) != lifecycle.Skip {
-			c.out.Lost = s.Timers.Trouble().Failed
+			if s.Timers.NumFailed() > 0 {
+				c.out.Lost = new(s.Timers.Trouble().Failed)
+			}
 			c.End()
 		}
 	}

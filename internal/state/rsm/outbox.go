@@ -70,7 +70,7 @@ func (c *command) release(to Consumer) {
 func (o *Output) isUsual() bool {
 	succeeded := o.Err == nil && o.Refusal == nil
 	forCaller := o.Timer == nil && !o.Unheard
-	nothingElse := o.Started == nil && o.Stopped == nil && !o.Settings && !o.Checksum
+	nothingElse := o.Started == nil && o.Stopped == nil && !o.Settings && !o.Checksum && o.Unkept == nil
 	return succeeded && forCaller && nothingElse
 }
 
@@ -144,6 +144,10 @@ func (c *command) ScheduleEvery(operation, key string, first time.Time, every ti
 func (c *command) TimersOf(operation string) []outbox.Timer { return c.state.Timers.Of(operation) }
 
 func (c *command) Become(object uint64) { c.state.Effects.Become(object, globalindex.Reserved) }
+
+func (c *command) NoteLoss(operation, key, lastError string) {
+	c.out.Unkept = &timers.Sample{Timers: 1, Operation: operation, Key: key, Failure: timers.Failure{Error: lastError}}
+}
 
 func (c *command) ReplaceArgument(number uint64, arg []byte) error {
 	old := c.state.Effects.Get(number)

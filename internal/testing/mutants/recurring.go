@@ -24,6 +24,12 @@ var recurringMutants = []Mutant{
 		CaughtBy: "./internal/testing/integration/calls -run ^TestHazard481_AFailedTimerIsKeptAndReported",
 	},
 	{
+		Name: "next-leader-reports-no-loss", Hazard: 481, File: "internal/replica/engine/applier/report.go", Level: ByTest,
+		Old: "t.leads || t.Batch != nil", New: "t.Batch != nil",
+		Why:      "the model does not read reports",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard481_TheNextLeaderReportsALossThatItCommits",
+	},
+	{
 		Name: "timer-is-on-two-pages", Hazard: 58, File: "internal/state/timers/list.go", Level: ByTest,
 		Old: "compareSlots(timer, after) <= 0", New: "compareSlots(timer, after) < 0",
 		Why: notSimulated, CaughtBy: "./internal/state/timers -run ^TestPagesHaveEachTimerOnce",

@@ -92,7 +92,8 @@ func (a *byHand) commit(command string) *error {
 	result, proposed := errors.New("no answer"), new(inflight.Queue)
 	proposed.Push(&inflight.Batch{Index: a.last, Term: 1, Waiters: []inflight.Waiter{{Done: func(_ []byte, err error) { result = err }}}})
 	data := logentry.AppendItem(logentry.AppendHeader(nil, 1), &protocol.Item{Kind: protocol.ItemCommand, Body: []byte(command)})
-	if run := a.Commit([]consensus.Entry{{Index: a.last, Term: 1, Kind: consensus.EntryCommand, Data: data}}, proposed, false); run != nil {
+	entries := []consensus.Entry{{Index: a.last, Term: 1, Kind: consensus.EntryCommand, Data: data}}
+	if run := a.Commit(entries, proposed, false, false); run != nil {
 		a.node.Workers.Push(run)
 	}
 	return &result

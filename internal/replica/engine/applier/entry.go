@@ -92,8 +92,11 @@ func (o *outputs) Release(out *rsm.Output) {
 	if out.Timer != nil && out.Err != nil {
 		a.Leadership.timerFailed(out.Timer.Operation, out.Err)
 	}
-	if out.Lost.Timers > 0 {
-		a.Leadership.timersLost(trouble.LostToRemoveAfter, out.Lost)
+	if out.Lost != nil && t.reportsLosses() {
+		a.Leadership.timersLost(trouble.LostToRemoveAfter, *out.Lost)
+	}
+	if out.Unkept != nil && t.reportsLosses() {
+		a.Leadership.timersLost(trouble.LostToLimit, *out.Unkept)
 	}
 	if out.Ran {
 		a.commandRan(t, out)

@@ -18,6 +18,7 @@ import (
 type task struct {
 	entry           consensus.Entry
 	*inflight.Batch               // nil unless this member has proposed the entry
+	leads           bool          // this member was the leader when it learned that the entry is committed
 	restore         func() error  // loads the newest snapshot, or a new machine
 	do              func(*Worker) // called by the apply worker
 	dropped         func()        // called if the member ended before do, or just after it
@@ -27,14 +28,14 @@ type task struct {
 const applyChunk = 256
 
 // Commit adds entries to the queue, together with the calls that wait for them. Unless it returns nil, the caller must push the result to Node.Workers.
-// So they can hear of many members at once.
+// So they can hear of many members at once. leads says that this member is the leader.
 //
 // more says that a follower has further entries, which will be committed soon. If nobody waits for the present ones, they may then stay in the
 // queue until the next Commit or Resume. To apply several entries at once saves most of the cost of each.
-func (a *Applier) Commit(entries []consensus.Entry, proposed *inflight.Queue, more bool) (run func()) {
+func (a *Applier) Commit(entries []consensus.Entry, proposed *inflight.Queue, leads, more bool) (run func()) {
 	a.mu.Lock()
 	for i := range entries {
-		t := task{entry: entries[i]}
+		t := task{entry: entries[i], leads: leads}
 		if proposed.Len() > 0 {
 			t.Batch = proposed.Take(t.entry.Index, t.entry.Term, ErrLeadershipLost)
 		}

@@ -28,7 +28,8 @@ func (a *byHand) push(run func()) {
 // follow commits an empty entry as a follower does, and returns how many entries are put off then.
 func (a *byHand) follow(more bool) uint64 {
 	a.last++
-	a.push(a.Commit([]consensus.Entry{{Index: a.last, Term: 1, Kind: consensus.EntryEmpty}}, new(inflight.Queue), more))
+	entries := []consensus.Entry{{Index: a.last, Term: 1, Kind: consensus.EntryEmpty}}
+	a.push(a.Commit(entries, new(inflight.Queue), false, more))
 	return a.last - a.state.Index
 }
 

@@ -36,27 +36,23 @@ func (ld *Leadership) timerFailed(operation string, err error) {
 
 // noteDropped is called after the result of a timer that has failed in an object.
 func (ld *Leadership) noteDropped(run *protocol.Run) {
-	t := run.Timer
-	if ld.a.state.Timers.Get(t.Operation, t.Key) != nil {
+	t, s := run.Timer, &ld.a.state
+	if feature.FailedTimers.In(s.Rules) || s.Timers.Get(t.Operation, t.Key) != nil {
 		return
-	}
-	cause := trouble.LostToLimit
-	if !feature.FailedTimers.In(ld.a.state.Rules) {
-		cause = trouble.LostToUpgrade
 	}
 	last := timers.Failure{Error: quote.Shorten(run.Err.Error(), timers.MaxErrorBytes)}
-	ld.timersLost(cause, timers.Sample{Timers: 1, Operation: t.Operation, Key: t.Key, Failure: last})
+	ld.timersLost(trouble.LostToUpgrade, timers.Sample{Timers: 1, Operation: t.Operation, Key: t.Key, Failure: last})
 }
 
-// timersLost reports failed timers that are gone although nobody has chosen that. Only the leader does.
+// reportsLosses reports whether this member has committed the entry as the leader, which may be the one after the
+// entry's proposer. A leader that steps down just as it commits knows only that the entry is its own. So a loss is
+// rather reported twice than never.
+func (t *task) reportsLosses() bool { return t.leads || t.Batch != nil }
+
+// timersLost reports failed timers that are gone although nobody has chosen that.
 func (ld *Leadership) timersLost(cause trouble.LossCause, lost timers.Sample) {
 	a := ld.a
-	if !a.leading {
-		return
-	}
 	a.node.Troubles.TimersLost(cause, lost.Timers)
-	a.node.Limited.Log(slog.LevelError, "lost timer "+a.spec.Type, "failed timers are lost", "group", a.spec.Name,
-		"timers", lost.Timers, "cause", cause, "operation", lost.Operation, "key", lost.Key, "error", lost.Failure.Error)
 	if a.node.OnTimersLost != nil {
 		a.node.OnTimersLost(a.spec.Name, cause, lost)
 	}

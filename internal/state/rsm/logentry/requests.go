@@ -27,6 +27,7 @@ import (
 //	        | requestReplaceArgument number argument, of a pending effect. An empty one removes it
 //	        | requestFailure operation key time tries command period [phase] count since error final
 //	        | requestBecome object, only with feature.Identities: a rewind gives the name to another of its objects
+//	        | requestNoteLoss operation key error, only with feature.FailedTimers: a failed timer has found no room
 const (
 	requestSchedule = iota
 	requestCancelTimer
@@ -42,6 +43,7 @@ const (
 	requestReplaceArgument
 	requestFailure // needs feature.FailedTimers
 	requestBecome
+	requestNoteLoss
 )
 
 // Requests are the encoded requests of one result.
@@ -77,6 +79,10 @@ func (r *Requests) ReplaceArgument(number uint64, arg []byte) {
 
 func (r *Requests) Become(object uint64) { *r = binfmt.AppendNumbers(*r, requestBecome, object) }
 
+func (r *Requests) NoteLoss(operation, key, lastError string) {
+	*r = binfmt.AppendStrings(append(*r, requestNoteLoss), operation, key, lastError)
+}
+
 func (r *Requests) PutRecord(key string, value []byte) {
 	if value == nil {
 		*r = binfmt.AppendStrings(append(*r, requestDelete), key)
@@ -102,6 +108,7 @@ type Target interface {
 	SetTimer(*timers.Timer) error
 	ReplaceArgument(number uint64, arg []byte) error
 	Become(object uint64)
+	NoteLoss(operation, key, lastError string)
 	Enqueue(*outbox.Message)
 	MoveCut(number uint64)
 	CommitRows(changes []byte) error
@@ -147,6 +154,8 @@ func CarryOut(requests []byte, to Target) (err error) {
 			err = to.ReplaceArgument(r.Uvarint(), r.Bytes())
 		case requestBecome:
 			to.Become(r.Uvarint())
+		case requestNoteLoss:
+			to.NoteLoss(r.Text(), r.Text(), r.Text())
 		default:
 			r.Failed = true
 		}
@@ -189,6 +198,7 @@ func (*onlyRows) Do(_, _ string, _ []byte) error       { return nil }
 func (*onlyRows) CancelEffect(_, _ string)             {}
 func (*onlyRows) ReplaceArgument(uint64, []byte) error { return nil }
 func (*onlyRows) Become(uint64)                        {}
+func (*onlyRows) NoteLoss(_, _, _ string)              {}
 func (*onlyRows) PutRecord(string, []byte)             {}
 func (*onlyRows) Enqueue(*outbox.Message)              {}
 func (o *onlyRows) End()                               { o.ends = true }

@@ -117,7 +117,10 @@ func (s *Stage) retry(t, next *timers.Timer, failure error) {
 	case keeps && d.State.Timers.CanKeep(t):
 		again.Failure.Final, again.Refusals = true, 0
 		_ = d.SetTimer(&again)
-	default: // the leader reports the loss when it applies the entry
+	case keeps:
+		d.CancelTimer(t.Operation, t.Key)
+		d.NoteLoss(t.Operation, t.Key, again.Failure.Error)
+	default: // an entry for release 7 cannot note the loss, so only this leader can report it
 		d.CancelTimer(t.Operation, t.Key)
 	}
 }

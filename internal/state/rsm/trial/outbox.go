@@ -130,6 +130,11 @@ func (t *Trial) Become(object uint64) {
 	t.undo = append(t.undo, func() { *effects = before })
 }
 
+// NoteLoss changes nothing. It lets any member that applies the entry report a failed timer that has found no room.
+func (t *Trial) NoteLoss(operation, key, lastError string) {
+	t.requests.NoteLoss(operation, key, lastError)
+}
+
 func (t *Trial) End() {
 	was := t.ended
 	t.ended = true

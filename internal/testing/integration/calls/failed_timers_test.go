@@ -336,3 +336,22 @@ func TestAStartLoadsNoObjectForItsFailedTimers(t *testing.T) {
 		restart(0, 0, 1, 2)
 	})
 }
+
+func TestManyLostTimersRaiseFewEvents(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		s := newSubscriptions(t, group.OnDemand{RemoveAfter: 24 * time.Hour})
+		s.start(1)
+		const objects = 50
+		for i := range objects {
+			s.add(fmt.Sprint("plan/", i), signUp{Timers: 2})
+		}
+		s.useUpTries()
+		s.Advance(31 * time.Hour)
+		time.Sleep(2 * time.Minute)
+		all, counted := testbed.EventsOf(t, s.Nodes(), "timer_lost"), s.metric("raftfleet_timers_lost_total")
+		if counted != 2*objects || len(all) != 21 || !strings.Contains(all[20].Detail, "60 more timers") {
+			t.Errorf("%d timers are lost with the events %+v", counted, all)
+		}
+	})
+}
