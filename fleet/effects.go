@@ -3,12 +3,14 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -29,7 +31,8 @@ func (n *Node) RetryEffects(ctx context.Context, f view.EffectFilter) (int, erro
 // [group.ErrInvalidArgument].
 //
 // With a Group it waits for that group's leader, and returns [group.ErrNoGroup] if there is no such group. Without one it leaves out groups
-// that have no leader now. After an error some effects may be canceled, and it can be called again.
+// that have no leader now, and returns an error if one of them lacks a majority. After an error some effects may be
+// canceled, and it can be called again.
 func (n *Node) CancelEffects(ctx context.Context, f view.EffectFilter) (int, error) {
 	if f.Group == "" && f.ID == "" && (f.Type == "" || f.Action == "") {
 		return 0, fmt.Errorf("fleet: cancel effects: name a group, an id, or a type and an action: %w", group.ErrInvalidArgument)
@@ -41,10 +44,28 @@ func (n *Node) changeEffects(ctx context.Context, verb string, c effects.Change)
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()
 	changed, err := n.control.Effects.ChangeEffects(ctx, c)
+	if err == nil && c.Filter.Group == "" {
+		err = n.checkAllAnswered(ctx, view.EffectFilter(c.Filter), changed)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("fleet: %s effects: %w", verb, err)
 	}
 	return changed, nil
+}
+
+// checkAllAnswered returns an error if a change of effects may have missed groups because their nodes are down.
+func (n *Node) checkAllAnswered(ctx context.Context, f view.EffectFilter, changed int) error {
+	if f.ID != "" && changed > 0 { // no other effect has this ID
+		return nil
+	}
+	rest, err := n.Effects(ctx, f, 1)
+	if err == nil && len(rest.Unanswered) > 0 {
+		err = fmt.Errorf("no answer from %s: %w", strings.Join(rest.Unanswered, ", "), rpc.ErrNobodyToAsk)
+	}
+	if err != nil {
+		return fmt.Errorf("%d effects were changed, but perhaps not all, so repeat it: %w", changed, err)
+	}
+	return nil
 }
 
 // SkipItem takes one item out of the pending batch of a consumer for good, also if the object has ended. The consumer then gets the other items at once.

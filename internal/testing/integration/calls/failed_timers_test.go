@@ -289,6 +289,10 @@ func TestHazard481_AListWithoutSomeObjectsSaysSo(t *testing.T) {
 			t.Error("the retry of an object that is down succeeds")
 		}
 		noErrors(t, errorIn(n.RetryTimers(ctx, view.FailingTimerFilter{Group: "plan/safe"})))
+		if _, err := n.RetryEffects(ctx, view.EffectFilter{}); err == nil || !strings.Contains(err.Error(), down[0]) {
+			t.Errorf("the retry of all effects returns %v, want an error that names %s", err, down[0])
+		}
+		noErrors(t, errorIn(n.RetryEffects(ctx, view.EffectFilter{Type: "other"})))
 
 		s.Start(host)
 		time.Sleep(30 * time.Second)
