@@ -194,6 +194,9 @@ func (ctl *Groups) restoreGroup(ctx context.Context, r AddRequest) error {
 	}
 	r.Labels = cmp.Or(r.Labels, archive.Labels)
 	r.Restore, r.Replaces, r.ReplacesEpoch = false, archive.ID, archive.PhaseEpoch
+	if origin := c.Restores().PausedOrigin(archive); origin != "" {
+		r.Recovered = origin + "brought back from its archive"
+	}
 	if r.AllowDuplicates {
 		r.Keys = AllowDuplicates
 	}

@@ -86,6 +86,11 @@ type stateUser = func(StateHead, io.Reader) error
 // replace replaces a group by a new one with the state that read passes on, if the last check succeeds.
 func (ctl *Recoveries) replace(ctx context.Context, g *catalog.Group, how string, read func(recovering *catalog.Group, use stateUser) error, check func(recovering *catalog.Group) error) error {
 	config := []byte(g.Config) // the answer of the catalog has none
+	c := ctl.Catalog.View()
+	if c == nil {
+		return rpc.ErrNobodyToAsk
+	}
+	how = c.Restores().PausedOrigin(g) + how
 	g, err := ctl.SetPhase(ctx, g, catalog.Recovering)
 	if err != nil {
 		return err

@@ -141,6 +141,17 @@ func (all Restores) Close(g *Group) bool {
 	return slices.ContainsFunc(all, func(r Restore) bool { return !r.Complete && r.Covers(g) })
 }
 
+// PausedOrigin returns the text with which Recovered must begin in a group that replaces g, so that its effects stay
+// paused. It is empty if no such text is needed.
+func (all Restores) PausedOrigin(g *Group) string {
+	for _, r := range all {
+		if r.Paused && !r.Whole() && r.Covers(g) {
+			return RestoredFrom(r.Backup) + "and then "
+		}
+	}
+	return ""
+}
+
 // Pause reports whether the effects of a group must not run.
 func (all Restores) Pause(g *Group) bool {
 	return slices.ContainsFunc(all, func(r Restore) bool { return r.Paused && r.Covers(g) })
