@@ -67,7 +67,11 @@ func (ctl *Removals) settleAtLeader(ctx context.Context, g *catalog.Group, r set
 func (ctl *Removals) serveSettle(ctx context.Context, r settleRequest) (a settleAnswer, err error) {
 	var debts coordinator.Debts
 	sealed := false
-	err = ctl.Calls.ReadAnyLedger(r.Group, func(s *rsm.State) { debts, sealed = ctl.courier.Debts(r.Group, s, r.Archived), s.Sealed != 0 })
+	ctx, cancel := ctl.Exec.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	err = ctl.Calls.LoadLedger(ctx, r.Group, func(s *rsm.State) {
+		debts, sealed = ctl.courier.Debts(r.Group, s, r.Archived), s.Sealed != 0
+	})
 	if !r.Anybody {
 		if err == nil && !sealed {
 			err = applier.ErrTransferring // a new leader has not applied the seal yet
@@ -76,8 +80,6 @@ func (ctl *Removals) serveSettle(ctx context.Context, r settleRequest) (a settle
 			return a, err
 		}
 	}
-	ctx, cancel := ctl.Exec.WithTimeout(ctx, settleTimeout)
-	defer cancel()
 	if err := ctl.courier.SettleDebts(ctx, debts); err != nil {
 		a.Debt = err.Error()
 	} else if r.Anybody {

@@ -34,6 +34,10 @@ func (h *Calls) ReadAnyLedger(g ident.GroupID, read func(*rsm.State)) error {
 	if m == nil {
 		return ErrNotLeader
 	}
+	return h.readLedgerOf(m, read)
+}
+
+func (h *Calls) readLedgerOf(m *member, read func(*rsm.State)) error {
 	return m.applier.Read(func(s *rsm.State) error {
 		if !s.Ready() || !s.BetweenEntries() {
 			return applier.ErrBusy
@@ -42,6 +46,18 @@ func (h *Calls) ReadAnyLedger(g ident.GroupID, read func(*rsm.State)) error {
 		read(s)
 		return nil
 	})
+}
+
+// LoadLedger is ReadAnyLedger for a member that may be unloaded. A sealed group is unloaded even if it has messages left.
+func (h *Calls) LoadLedger(ctx context.Context, g ident.GroupID, read func(*rsm.State)) error {
+	_, err := withLoaded(ctx, h.loader, g, func(m *member) ([]byte, error) {
+		m.stay.used.Store(true)
+		if err := m.awaitMachine(ctx); err != nil {
+			return nil, err
+		}
+		return nil, h.readLedgerOf(m, read)
+	})
+	return err
 }
 
 // Cut returns the newest number of a backup that this node knows, see backupcut.AtCut. Heartbeats and requests spread it. It is not stored: a backup does not
