@@ -42,6 +42,8 @@ func (o *Operation0[S, R]) Send(meta Meta, to string) error {
 // to the type of the command that runs now. The reply is dropped if the group that asked has ended or was removed, even
 // if another group has its name. A result has at most 256 KiB. For a larger one, an object does not apply the command,
 // and a state machine replies with [ErrResultLost].
+//
+// If the command reply returns an error, that is only logged and counted, and the reply is not delivered again.
 func Ask[S, A, R, Own, Dropped any](meta Meta, o *Operation[S, A, R], to string, arg A, reply *Operation[Own, Reply[A, R], Dropped]) error {
 	return o.core.ask(&meta, to, &arg, reply.core)
 }

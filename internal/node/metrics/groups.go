@@ -16,7 +16,8 @@ var (
 	actionLabels   = []string{"type", "action"}
 	effectsPending = describe("raftfleet_effects_pending", "Effects that have not succeeded yet, in the groups that this node leads.", actionLabels...)
 	effectsRunning = describe("raftfleet_effects_running", "Pending effects that are running on this node right now.", actionLabels...)
-	effectsAge     = describe("raftfleet_effects_oldest_age_seconds", "Age of the oldest pending effect, counting only the time for which this node has led its group.", actionLabels...)
+	effectsAge     = describe("raftfleet_effects_oldest_age_seconds",
+		"Time since the oldest pending effect was started, in the groups that this node leads.", actionLabels...)
 	effectFailures = describe("raftfleet_effect_failures_total", "Failed attempts to run effects on this node.", actionLabels...)
 	timerFailures  = describe("raftfleet_timer_failures_total", "Timer commands that failed in groups led by this node.")
 	timersFailing  = describe("raftfleet_timers_failing",
@@ -25,6 +26,8 @@ var (
 		"Timers that have used up their retries and wait for an operator, in the objects that this node leads.", "type")
 	timersLost = describe("raftfleet_timers_lost_total",
 		"Failed timers that objects led by this node have lost. The cause is limit, remove_after or upgrade.", "cause")
+	messagesFailed = describe("raftfleet_messages_failed_total",
+		"Messages and replies whose command returned an error that no sender receives, in groups led by this node.")
 )
 
 // collectFailedTimers collects the metrics of timers that keep failing. They include unloaded objects.
@@ -51,9 +54,10 @@ func collectFailedTimers(reports *engine.Reports, types []group.Type, to chan<- 
 	}
 }
 
-// collectPending collects the metrics of effects and timers.
+// collectPending collects the metrics of effects, timers and failed messages.
 func collectPending(reports *engine.Reports, runner *effects.Runner, to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(timerFailures, prometheus.CounterValue, float64(reports.FailedTimers()))
+	to <- prometheus.MustNewConstMetric(messagesFailed, prometheus.CounterValue, float64(reports.FailedMessages()))
 	for _, b := range runner.Backlogs() {
 		add := func(d *prometheus.Desc, kind prometheus.ValueType, v float64) {
 			if m, err := prometheus.NewConstMetric(d, kind, v, b.Action.Type, b.Action.Name); err == nil { // a name may not be UTF-8

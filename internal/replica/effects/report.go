@@ -142,21 +142,20 @@ func (r *Runner) list(f Filter, limit int, onlyFailing bool) (l List) {
 type Backlog struct {
 	Action           Action
 	Pending, Running int
-	Oldest           time.Duration // see Status.Age
+	Oldest           time.Duration // since the effect was started, also under earlier leaders
 	Failures         int64         // of all attempts since the runner was made
 }
 
 // Backlogs returns the backlog of each action that has run here, sorted.
 func (r *Runner) Backlogs() (all []Backlog) {
 	byAction := make(map[Action]Backlog)
-	now := r.config.Exec.Monotonic()
 	r.each(Filter{}, func(g Group, _ *Table, run *run) {
 		name := Action{g.Names().Type, run.effect.Action}
 		b := byAction[name]
 		if b.Pending++; run.state == Running {
 			b.Running++
 		}
-		b.Oldest = max(b.Oldest, time.Duration(now-run.began))
+		b.Oldest = max(b.Oldest, run.age(&r.config))
 		byAction[name] = b
 	})
 	r.mu.Lock()

@@ -48,7 +48,8 @@ func (h *Calls) readLedgerOf(m *member, read func(*rsm.State)) error {
 	})
 }
 
-// LoadLedger is ReadAnyLedger for a member that may be unloaded. A sealed group is unloaded even if it has messages left.
+// LoadLedger is ReadAnyLedger for a member that may be unloaded. A sealed group is unloaded even if it has
+// messages left.
 func (h *Calls) LoadLedger(ctx context.Context, g ident.GroupID, read func(*rsm.State)) error {
 	_, err := withLoaded(ctx, h.loader, g, func(m *member) ([]byte, error) {
 		m.stay.used.Store(true)

@@ -53,6 +53,9 @@ func (u *upkeep) proposeHold(m *member) {
 // FailedTimers returns how often the command of a timer has failed in groups that were led here.
 func (h *Reports) FailedTimers() int64 { return h.troubles.FailedTimers() }
 
+// FailedMessages returns how many messages and replies have failed unnoticed in groups that were led here.
+func (h *Reports) FailedMessages() int64 { return h.troubles.FailedMessages() }
+
 // Timers returns a page of the timers of a group that is led here, with all that was committed before the call. It waits for no transaction.
 func (h *Calls) Timers(ctx context.Context, g ident.GroupID, which applier.TimerQuery) (page applier.TimerPage, err error) {
 	index, err := h.Committed(ctx, g)
@@ -91,8 +94,18 @@ func (u *upkeep) proposeDue(m *member) {
 	}
 }
 
-// proposeTime proposes an entry that moves the group's time, unless one is under way or the disk is full. Callers try again.
+// timersAwaitClock reports whether the group has timers, and this node has yet to learn the fleet's time. An entry
+// would fire the overdue ones at the time of the group's last entry, which may be long ago.
+func (m *member) timersAwaitClock() bool {
+	return m.applier.TimerCount() != 0 && m.host.Clock.isTooUnsure(m.published(), &m.applier)
+}
+
+// proposeTime proposes an entry that moves the group's time, unless one is under way, the disk is full or the time is
+// unknown. Callers try again.
 func (u *upkeep) proposeTime(m *member, item protocol.Item) {
+	if m.timersAwaitClock() {
+		return
+	}
 	if m.host.Health.reserve.TakesEntries(m.spec.Group) && !m.tablesLackDisk() && !u.firing.Swap(true) {
 		m.queue.Push(&queue.Proposal{
 			Item: item, Request: protocol.Peek(&item), Done: func([]byte, error) { u.firing.Store(false) },

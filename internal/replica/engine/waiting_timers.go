@@ -46,7 +46,7 @@ func (u *upkeep) reviewDue(m *member) bool {
 // reviewTimers holds the single timers that this build cannot read and releases those that it can, see schedule.HoldItem. If the build of another voter can
 // run the timers of an object, it hands the group over. It runs on the event loop.
 func (u *upkeep) reviewTimers(m *member) {
-	if !u.reviewDue(m) {
+	if !u.reviewDue(m) || m.timersAwaitClock() {
 		return
 	}
 	a, last := &m.applier, u.review

@@ -58,11 +58,14 @@ func (ld *Leadership) timersLost(cause trouble.LossCause, lost timers.Sample) {
 	}
 }
 
-// noteUnheard logs the error of a message that nobody else learns of. Only the leader does.
+// noteUnheard logs and counts the error of a message that nobody else learns of. Only the leader does.
 func (ld *Leadership) noteUnheard(run *protocol.Run) {
 	if run.Unheard && run.Err != nil && ld.a.leading {
+		ld.a.node.Troubles.MessageFailed()
 		operation := typedef.Operation(run.Command)
-		ld.a.node.Limited.Log(slog.LevelWarn, "message "+ld.a.spec.Type+" "+operation, "the command of a message failed; send it with group.Ask to hear of that", "group", ld.a.spec.Name, "operation", operation, "error", run.Err)
+		ld.a.node.Limited.Log(slog.LevelWarn, "message "+ld.a.spec.Type+" "+operation,
+			"the command of a message failed, and is not retried; a sender learns of that only with group.Ask",
+			"group", ld.a.spec.Name, "operation", operation, "error", run.Err)
 	}
 }
 

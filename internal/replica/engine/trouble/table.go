@@ -53,6 +53,8 @@ type Table struct {
 	failedTimers atomic.Int64
 	lostTimers   [LossCauses]atomic.Int64
 
+	failedMessages atomic.Int64
+
 	beyondLimit []BeyondLimit // the newest last
 
 	findings map[ident.GroupID][]Finding

@@ -1,0 +1,7 @@
+package trouble
+
+// MessageFailed counts a message or reply whose command has returned an error that no group receives.
+func (t *Table) MessageFailed() { t.failedMessages.Add(1) }
+
+// FailedMessages returns that count.
+func (t *Table) FailedMessages() int64 { return t.failedMessages.Load() }
