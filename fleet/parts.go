@@ -141,7 +141,7 @@ func (n *Node) tie() {
 	n.metrics.Sources = metrics.Sources{
 		Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Effects: n.host.Effects,
 		Wal: n.wal, Courier: n.courier, Backups: n.backups, Scrubber: n.scrubber, Eraser: n.eraser, Indexes: n.indexes, Inspector: n.inspector,
-		Types: n.cfg.Types, MemberMemory: n.cfg.MemberMemory, InMemory: n.cfg.InMemory,
+		Groups: n.control.Groups, Types: n.cfg.Types, MemberMemory: n.cfg.MemberMemory, InMemory: n.cfg.InMemory,
 	}
 	*n.inspector = diagnostics.Inspector{
 		ID: n.id, Name: n.cfg.Name, Folder: n.cfg.folder(), Join: n.cfg.Join, TLS: n.certificates.ForNodes() != nil, NodeLimits: n.cfg.limits(), Exec: n.exec,

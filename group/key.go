@@ -13,6 +13,7 @@ import (
 // error, for 24 hours or as [Definition.KeepKeys] says, also if the group has ended meanwhile. A refusal, such as [ErrTooManyPending] or [ErrPanicked] of an
 // object, is not kept: the next call with the key is tried anew. Each group has its own keys, and its backups have them too.
 // Removing a group removes its keys. Queries ignore the key, and [Operation.CallAll] refuses it.
+// The error of an object that never existed can be forgotten after 4 minutes, see [OnDemand].MaxLingering.
 //
 // A key has 1 to 255 bytes, and must not begin with a zero byte. The errors are [ErrKeyReused] if the key came with another operation or other
 // bytes of the argument, and [ErrTooManyKeys]. With a key, the result of an object's command has at most 1 MiB.

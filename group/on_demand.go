@@ -26,6 +26,9 @@ type OnDemand struct {
 	RemoveAfter time.Duration
 	// MaxLingering is how many groups of the type may have ended and still keep keys, messages, effects or decisions. They have members, and do not count for
 	// MaxGroups. While there are so many, a call that needs another name fails with [ErrTooManyGroups]. Default: MaxGroups, and at least 100 000.
+	//
+	// Before it refuses a call, the fleet forgets the oldest keys of objects that never existed, which store only
+	// rejections. It keeps each for at least 4 minutes after its last use.
 	MaxLingering int
 }
 
@@ -40,8 +43,8 @@ const (
 // with fleet.Keep is not created until its archive is restored or dropped.
 //
 // If callers choose the names, declare which commands create an object, see [Operation.Creates]. Otherwise any failed
-// command with an idempotency key leaves a group behind that stores the error, until [OnDemand].MaxLingering is
-// reached.
+// command with an idempotency key leaves a group behind that stores the error, and counts toward
+// [OnDemand].MaxLingering.
 //
 // A command that meets a group which has just ended goes to the next group of the name. A command that may have been applied
 // in the old group is never applied in the next one.

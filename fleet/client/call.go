@@ -183,6 +183,9 @@ func (k *call) attempt(
 	if q.Verb == callstream.Query {
 		q.Overtime = left - q.Timeout
 	}
+	if q.Verb == callstream.Command {
+		q.Sent = k.client.groups.fleetCount()
+	}
 	answers, err := s.send(ctx, q)
 	if err != nil {
 		return nil, c.On(attempts.RefusedForNow), err

@@ -81,6 +81,7 @@ func (c *Client) post(s *stream) (io.ReadCloser, error) {
 	r.Close = true // otherwise a server of HTTP/1 waits for the end of the body before it sends a refusal
 	r.Header.Set("Content-Type", callstream.ContentType)
 	r.Header.Set("Raftfleet-Admin", "client")
+	r.Header.Set(callstream.SentHeader, "1")
 	transport, err := c.transportFor(s, r)
 	if err != nil {
 		return nil, err

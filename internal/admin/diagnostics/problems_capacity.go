@@ -32,7 +32,8 @@ func capacityProblems(c *catalog.Machine, types map[string]group.Type) (out []vi
 			out = append(out, view.Problem{
 				Kind: lingeringLimit, Thing: name,
 				Reason: fmt.Sprintf("%d groups of this type have ended or were never created, but still store idempotency keys "+
-					"or messages, and calls that create a group fail once there are %d", used, limits.MaxLingering),
+					"or messages, and calls that create a group fail once there are %d, unless old rejections can be forgotten",
+					used, limits.MaxLingering),
 				Remedy: "declare which commands create an object with Creates, shorten KeepKeys, " +
 					"or raise MaxLingering in the type's OnDemand",
 			})

@@ -56,7 +56,8 @@ type callStream struct {
 	body     *arrivingRequest
 	requests callstream.Reader
 
-	inline inlining
+	inline  inlining
+	silence silence
 
 	next        chan streamCall // to an idle worker
 	calls, idle atomic.Int32
@@ -77,6 +78,7 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 	ctx, end := context.WithCancel(r.Context())
 	defer context.AfterFunc(s.life, end)()
 	t := &callStream{server: s, node: node, request: r, who: callerOf(r), ctx: ctx, end: end, answers: callstream.NewQueue(ctx.Done()), next: make(chan streamCall)}
+	t.silence.begin(r)
 	t.ctx = quota.WithCrowding(ctx, quota.Crowding{Crowded: t.crowded, Repeats: true})
 	t.out = flushing{r.Context(), w, control}
 	t.body = newArrivingRequest(r.Body, s.memory.For(t.user(routeCalls)), end)
@@ -144,6 +146,10 @@ func (t *callStream) beat() {
 	for {
 		select {
 		case <-ticks.C:
+			if !t.silence.beat() {
+				t.end()
+				return
+			}
 			t.send(&callstream.Request{}, t.node.Beat())
 		case <-t.ctx.Done():
 			return
@@ -167,6 +173,9 @@ func (t *callStream) read() error {
 		}
 		if t.ctx.Err() != nil { // its token may have been taken away
 			return t.ctx.Err()
+		}
+		if !t.silence.interrupt() {
+			return errSilentStream
 		}
 		switch q.Verb {
 		case callstream.Cancel:
@@ -313,6 +322,10 @@ func (t *callStream) call(c streamCall) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
+	if t.silence.isTooLong() { // this process was paused. From here on, a pause counts toward the timeout
+		t.end()
+		return
+	}
 	a := t.answer(ctx, q)
 	if size := a.Size(); size > callstream.MaxAnswerBytes {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("a client takes %d bytes, and this result has %d: %w", callstream.MaxAnswerBytes, size, group.ErrResultLost))}
@@ -368,6 +381,8 @@ func (t *callStream) startWatch(q *callstream.Request) {
 	t.tasks.Go(func() {
 		defer t.endAfterPanic()
 		defer func() { forget(); place.Release(); bytes.Release() }()
+		t.silence.watches.Add(1)
+		defer t.silence.watches.Add(-1)
 		for a := range t.node.Answers(ctx, q, t.who.Rights) {
 			if ctx.Err() != nil || !t.send(q, a) {
 				return

@@ -4,6 +4,9 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
 func TestALazyTimeoutEndsLikeAnyOther(t *testing.T) {
@@ -23,5 +26,12 @@ func TestALazyTimeoutEndsLikeAnyOther(t *testing.T) {
 	cancel()
 	if child.Err() != context.Canceled || unasked.Err() != context.Canceled || !asked.end() {
 		t.Errorf("after the parent has ended: %v, %v", child.Err(), unasked.Err())
+	}
+}
+
+func TestHazard485_AnAttemptEndsBeforeItsRejectionCanBeForgotten(t *testing.T) {
+	const forClocks = 30 * time.Second
+	if longest := callstream.MaxDelay + changeTimeout + callstream.DecisionTime; longest+forClocks > rsm.RejectionTime {
+		t.Errorf("an attempt can last for %v, and a rejection is kept for %v", longest, rsm.RejectionTime)
 	}
 }

@@ -172,4 +172,6 @@ const (
 	ConsumerVisits Feature = Release8
 	// The result of a state machine's command also has its renamed fields under their former names.
 	FormerNames Feature = Release8
+	// A group that lingers only for the rejections of an object that never existed can end early.
+	ForgottenRejections Feature = Release8
 )

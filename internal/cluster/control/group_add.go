@@ -32,6 +32,7 @@ type Groups struct {
 	states     *States
 	limits     planner.Limits
 	beginnings beginnings
+	rejections rejectionQueues
 }
 
 // AddRequest adds a group.

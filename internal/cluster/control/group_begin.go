@@ -280,6 +280,11 @@ func (ctl *Groups) placeUnused(ctx context.Context, c *catalog.Machine, r *Begin
 	if a := r.Create; a != nil {
 		begin.Type, begin.Replicas, begin.Labels, begin.Config, begin.MaxOfType = a.Type, a.Replicas, a.Labels, a.Config, a.MaxOfType
 	}
+	var noRoom error
+	isNew := func(name string) bool { _, exists := c.Find(name); return !exists }
+	if r.Create != nil && roomToEnd(c, r.Create) != nil && slices.ContainsFunc(r.Names, isNew) {
+		noRoom = ctl.makeRoom(ctx, c, r.Create)
+	}
 	var p *placer
 	for _, name := range r.Names {
 		replicas, labels, typeName := begin.Replicas, begin.Labels, begin.Type
@@ -290,8 +295,8 @@ func (ctl *Groups) placeUnused(ctx context.Context, c *catalog.Machine, r *Begin
 			}
 		} else if r.Create == nil {
 			continue
-		} else if err := roomToEnd(c, r.Create); err != nil {
-			refused[name] = rpc.AnswerFor(err)
+		} else if noRoom != nil {
+			refused[name] = rpc.AnswerFor(noRoom)
 			continue
 		}
 		if err := awaitRestore(c, name, typeName); err != nil {

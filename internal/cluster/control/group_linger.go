@@ -33,10 +33,14 @@ type ReuseRequest struct {
 const lifeTimeout = time.Second
 
 // ReportLife tells the catalog that a group lingers, or no longer does.
-func (ctl *Deps) ReportLife(ctx context.Context, g ident.GroupID, life uint64) error {
+func (ctl *Deps) ReportLife(ctx context.Context, g ident.GroupID, life uint64, onlyRejections bool) error {
 	ctx, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)
 	defer cancel()
-	_, err := ctl.Router.Propose(ctx, &catalog.SetLife{Group: g, Life: life})
+	var report catalog.Command = &catalog.SetLife{Group: g, Life: life}
+	if onlyRejections { // only under rules that all nodes know
+		report = &catalog.LingerForRejections{Group: g, Life: life}
+	}
+	_, err := ctl.Router.Propose(ctx, report)
 	return err
 }
 

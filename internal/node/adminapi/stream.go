@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/poster"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
@@ -119,6 +120,12 @@ func optionsOf(q *callstream.Request) group.CallOption {
 
 // accept checks a request, and completes its options from this node's definition of the type.
 func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi.Rights) *callstream.Failure {
+	if q.Sent != 0 && q.IsLate(session.CountAt(n.Router().Clock.RoughNow())) {
+		refusal := callstream.Refusal(group.NotProposed, fmt.Errorf("the call took more than %v to reach node %s: %w",
+			callstream.MaxDelay, n.Name, group.ErrOverloaded))
+		refusal.Retry = true
+		return refusal
+	}
 	o, query := &q.Options, typedef.ReadQuery(q.Body)
 	if q.Verb == callstream.Query && globalindex.IsRead(q.Name, query) {
 		return acceptRead(q, rights)

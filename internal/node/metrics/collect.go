@@ -7,8 +7,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/base/version"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -29,6 +31,7 @@ type Sources struct {
 	Scrubber     *scrub.Scrubber
 	Eraser       *erase.Eraser
 	Indexes      *indexes.Service
+	Groups       *control.Groups
 	Inspector    *diagnostics.Inspector
 	Types        []group.Type
 	MemberMemory int64
@@ -85,6 +88,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	m.collectFunctions(to)
 	m.collectTables(to)
 	collectIndexes(m.Indexes, to)
+	collectRejections(m.Groups, m.Types, to)
 	to <- prometheus.MustNewConstMetric(unloadedEarly, prometheus.CounterValue, float64(m.Reports.Memory().UnloadedEarly()))
 	collectScrub(m.Scrubber, to)
 	collectErase(m.Eraser, to)
@@ -102,6 +106,22 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	to <- gauge(memberMemoryLimit, float64(m.MemberMemory))
 	if space, err := m.Wal.Space(); err == nil && !m.InMemory {
 		to <- gauge(diskFree, float64(space.Free))
+	}
+}
+
+var rejectionsForgotten = describe("raftfleet_rejections_forgotten_total",
+	"Groups with only rejections that this node has ended early, because their type had reached MaxLingering.", "type")
+
+func collectRejections(groups *control.Groups, types []group.Type, to chan<- prometheus.Metric) {
+	forgotten := groups.ForgottenRejections()
+	for _, t := range types {
+		if d := typedef.Of(t); d != nil && d.OnDemand() {
+			count := float64(forgotten[t.TypeName()])
+			m, err := prometheus.NewConstMetric(rejectionsForgotten, prometheus.CounterValue, count, t.TypeName())
+			if err == nil { // a name may not be UTF-8
+				to <- m
+			}
+		}
 	}
 }
 

@@ -236,11 +236,11 @@ func (p *Poster) NewCourier(traced bool) *coordinator.Courier {
 		IsRetired: func(g ident.GroupID) bool { return p.Router.Retired.Has(g) },
 		NameOf:    func(g ident.GroupID, own string) string { return p.Router.Catalog.NameOf(g, own) },
 		Read:      func(g ident.GroupID, read func(*rsm.State)) error { return p.Calls.ReadLedger(g, read) },
-		ReportLife: func(ctx context.Context, g ident.GroupID, life uint64) error {
+		ReportLife: func(ctx context.Context, g ident.GroupID, life uint64, onlyRejections bool) error {
 			if err := p.Exec.Await(ctx, 0, p.Ready); err != nil {
 				return err
 			}
-			return p.Control.ReportLife(ctx, g, life)
+			return p.Control.ReportLife(ctx, g, life, onlyRejections)
 		},
 	}
 }

@@ -40,8 +40,8 @@ type Courier struct {
 	// Read calls a function with the state of a group. Its error is NotLeading if the group has no errands here.
 	Read       func(ident.GroupID, func(*rsm.State)) error
 	NotLeading error
-	// ReportLife tells the catalog the life of a group, see ledger.Ledger.Life.
-	ReportLife func(ctx context.Context, g ident.GroupID, life uint64) error
+	// ReportLife tells the catalog the life of a group, see ledger.Ledger.Life and rsm.State.KeepsOnlyRejections.
+	ReportLife func(ctx context.Context, g ident.GroupID, life uint64, onlyRejections bool) error
 	// NameOf returns the name under which a group is reached, given the one that it knows. It may be nil.
 	NameOf func(g ident.GroupID, own string) string
 	// IsRetired reports whether a group must never act again, see CancelRetired. It may be nil, and must not block.

@@ -20,8 +20,9 @@ func (a *agent) lookAtLife(s *rsm.State) {
 	if !a.isDue(e) {
 		return
 	}
+	onlyRejections := s.KeepsOnlyRejections()
 	a.start(e, func(ctx context.Context) error {
-		if err := a.courier.ReportLife(ctx, a.id, life); err != nil {
+		if err := a.courier.ReportLife(ctx, a.id, life, onlyRejections); err != nil {
 			return err
 		}
 		chore := protocol.LifeReported{Group: a.id, Life: life}

@@ -141,6 +141,9 @@ func (c *commandCall) try(ctx context.Context, o *calloption.Options) decision {
 	if err == nil {
 		err = ctx.Err() // propose nothing for a caller that has given up
 	}
+	if err == nil && o.Key != "" && c.router.Exec.Now().After(c.deadline) {
+		err = context.DeadlineExceeded // after a pause of the process, ctx ends a moment later; see rsm.RejectionTime
+	}
 	if err != nil {
 		err = c.explainMissing(ctx, o, err)
 		return c.decide(attempts.OfLookup(err, Retriable(err)), withLast(c.name, err, c.last))

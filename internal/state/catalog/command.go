@@ -71,6 +71,7 @@ var commandTypes = [...]reflect.Type{
 	37: reflect.TypeFor[*beginAtHome](),
 	38: reflect.TypeFor[*SetRole](),
 	39: reflect.TypeFor[*ClaimName](),
+	40: reflect.TypeFor[*LingerForRejections](),
 }
 
 // Encode returns the bytes to propose. It refuses a command beyond the limits with

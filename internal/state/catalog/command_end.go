@@ -73,6 +73,9 @@ func (e *EndGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		return nil, refuse(ErrPhaseMoved, "group %q is being removed, or does not serve yet", g.Name)
 	}
 	m.dropGroup(g)
+	if g.OnlyRejections && !e.Effects {
+		return nothing, nil // its last call was minutes ago, and as an ended group it would count toward MaxGroups
+	}
 	m.enterEnded(&Ended{ID: g.ID, Name: g.Name, Type: g.Type, Nodes: g.hosts(), Since: at.time, Effects: e.Effects})
 	return nothing, nil
 }

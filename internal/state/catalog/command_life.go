@@ -54,6 +54,7 @@ func (s *SetLife) apply(m *Machine, at moment) (func(*coder), error) {
 		}
 	}
 	next := g.copy()
+	next.OnlyRejections = false
 	if next.Life = s.Life; s.Replace {
 		next.changePhase(Recovering, at)
 	}
@@ -64,6 +65,41 @@ func (s *SetLife) apply(m *Machine, at moment) (func(*coder), error) {
 
 // Result is the group as it is now, without Config.
 func (s *SetLife) Result(result []byte) (*Group, error) { return decodeGroup(result) }
+
+// LingerForRejections is SetLife for a group that keeps only rejections, see [Rare.OnlyRejections]. It needs
+// feature.ForgottenRejections.
+//
+// Errors: group.ErrInvalidArgument and group.ErrNoGroup.
+type LingerForRejections struct {
+	Group ident.GroupID
+	Life  uint64
+}
+
+func (l *LingerForRejections) fields(c *coder) {
+	id(c, &l.Group)
+	c.uint(&l.Life)
+}
+
+func (l *LingerForRejections) check() error {
+	if l.Life%2 == 0 {
+		return refuse(group.ErrInvalidArgument, "group %s does not linger in life %d", l.Group, l.Life)
+	}
+	return checkID("group", l.Group)
+}
+
+func (l *LingerForRejections) apply(m *Machine, _ moment) (func(*coder), error) {
+	g, ok := m.groupWithID(l.Group)
+	if !ok {
+		return nil, refuse(group.ErrNoGroup, "group %s is not in the catalog: it was removed", l.Group)
+	}
+	if l.Life >= g.Life {
+		next := g.copy()
+		next.Life, next.OnlyRejections = l.Life, true
+		m.hasLives, m.inRows, m.hasRejections = true, true, true
+		m.putGroup(next)
+	}
+	return nothing, nil
+}
 
 // NumLingering returns how many groups of a type linger, or how many of all types for "".
 func (m *Machine) NumLingering(typeName string) (n int) {
@@ -79,8 +115,8 @@ func (m *Machine) NumLingering(typeName string) (n int) {
 }
 
 // withLife marks a phase that a life follows. So the record of a group that has never lingered has the bytes that it had in release 3.
-// withHome does the same for a home, which release 5 does not have.
-const withLife, withHome = 1 << 6, 1 << 5
+// withHome does the same for a home, which release 5 does not have. withRejections is Rare.OnlyRejections.
+const withLife, withHome, withRejections = 1 << 6, 1 << 5, 1 << 4
 
 func markedPhase(c *coder, r *Rare, home *string) {
 	marked := r.Phase
@@ -90,6 +126,9 @@ func markedPhase(c *coder, r *Rare, home *string) {
 	if *home != "" {
 		marked |= withHome
 	}
+	if r.OnlyRejections {
+		marked |= withRejections
+	}
 	if enum(c, &marked); marked&withLife != 0 {
 		c.uint(&r.Life)
 	}
@@ -97,6 +136,6 @@ func markedPhase(c *coder, r *Rare, home *string) {
 		c.string(home, MaxName)
 	}
 	if c.dec != nil {
-		r.Phase = marked &^ (withLife | withHome)
+		r.Phase, r.OnlyRejections = marked&^(withLife|withHome|withRejections), marked&withRejections != 0
 	}
 }

@@ -55,3 +55,37 @@ func TestAGroupThatLingersHasNoPlaceInItsType(t *testing.T) {
 		}
 	}
 }
+
+func TestAGroupThatKeepsOnlyRejectionsLeavesNoEndedGroup(t *testing.T) {
+	f := newFixture(t, 3)
+	rejected, woken := f.add("rejected", 1, 2).ID, f.add("woken", 1, 2).ID
+	f.must(&SetLife{Group: woken, Life: 1})
+	if version := f.m.image().version; version != versionWithoutRejections {
+		t.Errorf("without rejections, the snapshot has format %d", version)
+	}
+	if _, err := Encode(&LingerForRejections{Group: rejected, Life: 2}); !errors.Is(err, group.ErrInvalidArgument) {
+		t.Errorf("a life in which the group does not linger: %v", err)
+	}
+	f.must(&LingerForRejections{Group: rejected, Life: 1})
+	f.must(&LingerForRejections{Group: woken, Life: 1})
+	f.must(&SetLife{Group: woken, Life: 2})
+	f.must(&LingerForRejections{Group: woken, Life: 1}) // a late report
+
+	var snapshot bytes.Buffer
+	err := errors.Join(f.m.Snapshot()(&snapshot), f.m.Restore(&snapshot))
+	if version := f.m.image().version; err != nil || version != snapshotVersion {
+		t.Fatalf("the snapshot has format %d: %v", version, err)
+	}
+	for id, want := range map[ident.GroupID]bool{rejected: true, woken: false} {
+		g, _ := f.m.GroupByID(id)
+		record, _ := pack(groupResult(g))
+		sent, err := decodeGroup(record)
+		if err != nil || g.OnlyRejections != want || g.Lingers() != want || *sent.Rare != *g.Rare {
+			t.Errorf("%s is %+v, and is sent as %+v, %v", g.Name, g.Rare, sent, err)
+		}
+		f.must(&EndGroup{Group: id})
+		if _, stays := f.m.Ended(id); stays == want {
+			t.Errorf("%s stays as an ended group: %v", g.Name, stays)
+		}
+	}
+}

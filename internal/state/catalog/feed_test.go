@@ -194,7 +194,7 @@ func TestHazard431_AHolderNeverGetsItsFormerMember(t *testing.T) {
 	f.must(&RegisterNode{ID: 4, Name: "new", Weight: 1})
 	restored, b := New(), snapshotOf(t, f.m)
 	err := restored.Restore(bytes.NewReader(b))
-	if n, _ := restored.Node(4); err != nil || b[0] != snapshotVersion || !n.Subscribes || restored.HasHomes() {
+	if n, _ := restored.Node(4); err != nil || b[0] != versionWithoutRejections || !n.Subscribes || restored.HasHomes() {
 		t.Errorf("a snapshot of format %d has the new node as %+v: %v", b[0], n, err)
 	}
 	f.must(&SetRole{ID: 3, IfMember: before.Member})

@@ -37,6 +37,7 @@ const (
 	isBack
 	isUnconfirmed
 	mayLackState
+	onlyRejections
 )
 
 func flag(bit uint64, set bool) uint64 { return bit * uint64(binfmt.ByteOf(set)) }
@@ -136,7 +137,8 @@ func (w *rowWriter) appendMembership(b []byte, m *Membership) []byte {
 func appendOwn(b []byte, g *Group, recovered string) []byte {
 	flags := flag(hasMoved, g.Since != g.Created || g.ConfiguredIndex != 1) | flag(hasCooldown, g.CooldownUntil != 0) |
 		flag(hasRare, *g.Rare != *usual) | flag(isLoaded, g.Loaded) | flag(isBack, g.Back) |
-		flag(isUnconfirmed, g.Unconfirmed) | flag(mayLackState, g.MayLackState)
+		flag(isUnconfirmed, g.Unconfirmed) | flag(mayLackState, g.MayLackState) |
+		flag(onlyRejections, g.OnlyRejections)
 	b = binfmt.AppendNumbers(b, flags, uint64(g.Created))
 	if flags&hasMoved != 0 {
 		b = binfmt.AppendNumbers(b, uint64(g.Since-g.Created), g.ConfiguredIndex)
@@ -220,6 +222,7 @@ func readOwn(r *binfmt.Reader, g *Group, recovered string) {
 			Life: r.Uvarint(), Replaces: ident.GroupID(r.Uvarint()), ReplacesEpoch: r.Uvarint(),
 			Recovered: recovered + string(r.Next()), Loaded: flags&isLoaded != 0, Back: flags&isBack != 0,
 			Unconfirmed: flags&isUnconfirmed != 0, MayLackState: flags&mayLackState != 0,
+			OnlyRejections: flags&onlyRejections != 0,
 		}
 	}
 }

@@ -40,21 +40,22 @@ type tables struct {
 	time  int64  // the latest time of all applied commands: the log's, or their own Now
 
 	// The state. A record is never changed after it was added here.
-	nodes      map[ident.NodeID]*Node
-	groups     *groupTable       // those that have their name
-	apart      groupTree         // the others, by identifier: archives, and groups that are being loaded
-	ended      endedTree         // by time
-	unused     rowTable          // by name
-	settings   map[string]string // replaced, never changed
-	nextGroup  uint64
-	nextMember uint64              // of the catalog's own group
-	origin     origin              // zero in the first catalog of the fleet
-	hasLives   bool                // a SetLife or SetDrain was applied, so all nodes can read lives and drains
-	hasHomes   bool                // a group has had a home, so all nodes can read homes
-	inRows     bool                // all nodes can read the snapshots of feature.PackedCatalog
-	drains     []drain             // the oldest first
-	histories  map[string]*History // by type; replaced, never changed
-	rewind     Rewind
+	nodes         map[ident.NodeID]*Node
+	groups        *groupTable       // those that have their name
+	apart         groupTree         // the others, by identifier: archives, and groups that are being loaded
+	ended         endedTree         // by time
+	unused        rowTable          // by name
+	settings      map[string]string // replaced, never changed
+	nextGroup     uint64
+	nextMember    uint64              // of the catalog's own group
+	origin        origin              // zero in the first catalog of the fleet
+	hasLives      bool                // a SetLife or SetDrain was applied, so all nodes can read lives and drains
+	hasHomes      bool                // a group has had a home, so all nodes can read homes
+	inRows        bool                // all nodes can read the snapshots of feature.PackedCatalog
+	hasRejections bool                // a LingerForRejections was applied, so all nodes can read Rare.OnlyRejections
+	drains        []drain             // the oldest first
+	histories     map[string]*History // by type; replaced, never changed
+	rewind        Rewind
 
 	// Derived from the state.
 	archives    map[string]*Group
@@ -94,7 +95,7 @@ func (m *Machine) clear() {
 	m.endedNames, m.endedOfType = make(map[typedName]int), make(map[string]int)
 	m.archives, m.lingering, m.hasLives = make(map[string]*Group), make(map[string]int), false
 	m.unused, m.drains, m.histories, m.rewind = newRowTable(), nil, nil, Rewind{}
-	m.settings, m.hasHomes, m.inRows = make(map[string]string), false, false
+	m.settings, m.hasHomes, m.inRows, m.hasRejections = make(map[string]string), false, false, false
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
 	m.sharing = placement.Sharing{}
 	m.unsettled, m.shared = newGroupTree(func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}

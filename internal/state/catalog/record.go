@@ -144,6 +144,9 @@ type Rare struct {
 
 	// Life counts how often the group has ended and lingered, and has begun again. It is odd while the group lingers.
 	Life uint64
+	// OnlyRejections says that the group began to linger with nothing but the rejections of an object that never existed.
+	// It is a hint: the group itself decides whether it can forget them.
+	OnlyRejections bool
 
 	// Unconfirmed says that the catalog was recovered, and that the group's leader has not reported its members since. They may be
 	// others than those listed here, so a node must not start a member that it may have deleted.

@@ -217,7 +217,7 @@ func (m *Machine) continueAs(r *RecoverCatalog, onlyHead bool, at moment) {
 			next.Replaces, next.ReplacesEpoch = 0, 0
 			next.Name = m.freeName(next.Name, next.ID)
 		}
-		next.Unconfirmed, next.Life = true, 0 // the copy may not know that it has begun again
+		next.Unconfirmed, next.Life, next.OnlyRejections = true, 0, false // the copy may not know that it has begun again
 		next.NextMember = max(next.NextMember, inGroup)
 		next.Epoch = max(next.Epoch, inGroup)
 		if known.Settled == known.Epoch {

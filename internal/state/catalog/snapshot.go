@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	snapshotVersion = 18
+	snapshotVersion = 19
+	// versionWithoutRejections is the format of release 7. It is written until a group has had Rare.OnlyRejections.
+	versionWithoutRejections = 18
 	// versionWithoutSubscribers is the format of release 6. It is written until the cluster version has risen.
 	versionWithoutSubscribers = 17
 	// versionWithoutHomes is the format of release 5. It is written until a group has had a home, see SetHomes.
@@ -67,8 +69,10 @@ func (m *Machine) image() *image {
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	img.histories, img.rewind = m.sortedHistories(), m.rewind
 	img.version, img.hasHomes = versionWithoutBuilds, m.hasHomes
-	if m.inRows {
+	if m.hasRejections {
 		img.version = snapshotVersion
+	} else if m.inRows {
+		img.version = versionWithoutRejections
 	} else if m.hasHomes {
 		img.version = versionWithoutSubscribers
 	} else if len(m.histories) > 0 || m.rewind.Number != 0 {
@@ -206,6 +210,7 @@ func (m *Machine) take(img *image) {
 	m.clear()
 	m.shared, m.hasLives = img.shared, img.version > versionWithoutLives
 	m.hasHomes, m.inRows = img.hasHomes || img.version == versionWithoutSubscribers, img.hasRows()
+	m.hasRejections = img.version > versionWithoutRejections
 	m.index, m.seen, m.time, m.nextGroup = img.index, img.index, img.time, img.nextGroup
 	m.takeHead(img)
 	m.enterTable(img.table)

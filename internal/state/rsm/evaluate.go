@@ -124,6 +124,7 @@ func (s *State) newEvaluator(l trial.Leader, now int64, items []protocol.Item, a
 	e.timers = schedule.Stage{Draft: d, Unreadable: &s.unreadable}
 	e.pending = schedule.Server{Timers: &s.Timers, Effects: &s.Effects, Draft: d}
 	e.retrier = schedule.Retrier{Draft: d}
+	e.forgetter = forgetter{s}
 	e.stages = [...]stage.Stage{&e.transactions, &e.backups, &e.indexes, &e.timeline, &e.tables, &e.timers}
 
 	if slices.ContainsFunc(e.stages[:], func(st stage.Stage) bool { return st.StopsTime(items) }) {

@@ -65,7 +65,13 @@ func (s *State) Gone(rules int) error {
 // linger is called after each item or timer that may have ended the group. A group that still owes something becomes dormant: it loses its state
 // and its timers like any group that ends, and callers find no group. Then linger returns its last state.
 func (s *State) linger() (last *State) {
-	if s.Sealed != lifecycle.EndedSeal || !s.owesSomething() {
+	if s.Sealed != lifecycle.EndedSeal {
+		return nil
+	}
+	if s.Ledger.RejectedAt() != 0 && !s.Object.Blank() { // it has existed, so its keys get their whole time
+		s.Ledger.Put(ledger.CounterRejected, nil)
+	}
+	if !s.owesSomething() {
 		return nil
 	}
 	if !s.Ledger.Dormant() {
@@ -91,7 +97,11 @@ func (s *State) forgetLife(next *object.Object) {
 }
 
 func (s *State) owesSomething() bool {
-	return s.Ledger.AwaitsOthers() || s.owesEffects() || s.Ledger.HasAnswers(s.Time) || s.owesUntil() > s.Time
+	return s.Ledger.OwesAnswers(s.Time) || s.owesMoreThanAnswers(s.Time)
+}
+
+func (s *State) owesMoreThanAnswers(now int64) bool {
+	return s.Ledger.AwaitsOthers() || s.owesEffects() || s.owesUntil() > now
 }
 
 // owesEffects reports whether the group must linger for its effects. One that has ended for good is in no backup, and its members are not replaced.

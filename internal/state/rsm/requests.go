@@ -30,6 +30,7 @@ type features struct {
 	timers       schedule.Stage
 	pending      schedule.Server
 	retrier      schedule.Retrier
+	forgetter    forgetter
 }
 
 // serverOf returns the feature to which a request belongs, or nil.
@@ -57,6 +58,8 @@ func (f *features) serverOf(r *protocol.Request) stage.Server {
 		return &f.timeline
 	case protocol.RequestWake, protocol.ChoreReported:
 		return lives{}
+	case protocol.RequestForgetRejections:
+		return &f.forgetter
 	}
 	return nil
 }
@@ -146,6 +149,9 @@ func (m *machineRequest) RunCommand(command stage.Command) ([]byte, errortable.K
 
 // EndIfBlank implements stage.Runner. A state machine always has a state.
 func (m *machineRequest) EndIfBlank() {}
+
+// IsBlank implements stage.Runner.
+func (m *machineRequest) IsBlank() bool { return false }
 
 // TokenName implements outbox.Authenticated. The name is no part of the fingerprint of a key.
 func (m *machineRequest) TokenName() string { return m.token }

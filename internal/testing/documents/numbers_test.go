@@ -26,6 +26,8 @@ var numbers = []struct{ document, source string }{
 	{"Body of a command or query | 8 MiB", "MaxBodyBytes = 8 << 20"},
 	{"A node holds at most 10,000 watches", "DefaultMaxWatches = 10_000"},
 	{"leaves 2,048 file descriptors", "reservedFiles = 2048"},
+	{"A rejection is kept for at least 4 minutes", "RejectionTime = 4 * time.Minute"},
+	{"took more than 2 minutes to arrive", "MaxDelay = 2 * time.Minute"},
 	{"Replicas of a group | 9", "replicas < 1 || replicas > 9"},
 	{"Group or type name | 200 bytes", "MaxNameBytes = 200"},
 	{"Operation name | 100 bytes", "maxOperationName = 100"},

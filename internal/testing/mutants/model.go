@@ -34,7 +34,7 @@ var modelMutants = []Mutant{
 	foundByModel("reply-loses-the-identity-of-an-error", "group/message.go",
 		"if feature.ErrorIdentity.In(version) {", "if false {", "Grouptest", "asks,errors"),
 	foundByModel("keys-end-with-their-group", "internal/state/rsm/life.go",
-		"s.owesEffects() || s.Ledger.HasAnswers(s.Time) ||", "s.owesEffects() ||", "Grouptest", "keys,ending"),
+		"s.Ledger.OwesAnswers(s.Time) || ", "", "Grouptest", "keys,ending"),
 	foundByModel("timer-outlives-a-group-that-lingers", "internal/state/rsm/life.go",
 		"s.Timers = timers.Timers{} // a command", "_ = timers.Timers{} // a command", "Grouptest", "keys,ending,timers"),
 	foundByModel("next-group-replaces-an-effect", "internal/state/rsm/life.go",

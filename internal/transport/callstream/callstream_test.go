@@ -77,8 +77,13 @@ func TestOnlyNodesSendRequestsOfGroups(t *testing.T) {
 
 func TestBadFramesAreRefused(t *testing.T) {
 	whole := filled[Request]().Append(nil)
-	release5 := len(whole) - 1 // without Tentative
+	release7 := len(whole) - 1 // without Sent
+	release5 := release7 - 1   // also without Tentative
 	release4 := release5 - 2   // also without ReadsIdentity and Overtime
+	old := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:release7]), 0)))
+	if q, err := old.Request(); err != nil || q.Sent != 0 || q.IsLate(1<<40) {
+		t.Errorf("a frame of release 7: %+v, %v", q, err)
+	}
 	if q, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:release5]), 0))).Request(); err != nil || !q.ReadsIdentity || q.Options.Tentative {
 		t.Errorf("a frame of release 5: %+v, %v", q, err)
 	}
@@ -89,7 +94,7 @@ func TestBadFramesAreRefused(t *testing.T) {
 		if _, err := NewReader(bytes.NewReader(whole[:n])).Request(); err != io.ErrUnexpectedEOF {
 			t.Errorf("a stream that ends after %d bytes: %v", n, err)
 		}
-		if n >= 4 && n != release4 && n != release5 {
+		if n >= 4 && n != release4 && n != release5 && n != release7 {
 			if _, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:n]), 0))).Request(); !errors.Is(err, ErrMalformed) {
 				t.Errorf("a frame of %d bytes: %v", n, err)
 			}

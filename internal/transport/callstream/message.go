@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 )
 
 const (
@@ -19,6 +20,8 @@ const (
 	Path = "/v1/calls"
 	// ContentType is that of both streams.
 	ContentType = "application/vnd.raftfleet.calls"
+	// SentHeader is set by a client whose commands have Request.Sent.
+	SentHeader = "Raftfleet-Sent"
 
 	// MaxCalls is how many requests of one stream may be without an answer, not counting watches.
 	MaxCalls = 4096
@@ -33,6 +36,9 @@ const (
 	DecisionTime = 10 * time.Second
 	// BeatEvery is how often a node sends a Beat. The first message of its stream is one.
 	BeatEvery = 500 * time.Millisecond
+	// MaxDelay is how long a request that only its key protects may take to reach a node. By then, another attempt may
+	// have got a rejection, which its group does not keep for long; see rsm.RejectionTime.
+	MaxDelay = 2 * time.Minute
 
 	// SlotBits is how many of the low bits of a command's sequence are its slot. The others are its count. See session.Sessions.
 	SlotBits = 14
@@ -96,6 +102,14 @@ type Request struct {
 	ReadsIdentity bool
 	// Overtime is how much longer than Timeout the client waits for a Query that a leader is working on. It sends Cancel when it gives up.
 	Overtime time.Duration
+	// Sent is the fleet's clock in CountUnits when the client sent a Command. It is 0 if the client does not know that
+	// clock, or is of release 7 or older.
+	Sent uint64
+}
+
+// IsLate reports whether the request has exceeded MaxDelay. now is the fleet's clock in CountUnits.
+func (q *Request) IsLate(now uint64) bool {
+	return q.Sent != 0 && q.Safeguard() == attempts.Key && now > q.Sent && now-q.Sent > uint64(MaxDelay/CountUnit)
 }
 
 // NeedsLeader reports whether the request is a call that only the leader of its group answers.
@@ -144,6 +158,9 @@ func (r *Request) fields(c *coder) {
 	}
 	if c.more() {
 		c.flag(&r.Options.Tentative)
+	}
+	if (c.reads && c.more()) || r.Sent != 0 { // other requests keep the bytes of release 7
+		number(c, &r.Sent)
 	}
 }
 

@@ -54,6 +54,7 @@ func quotaOf(c *stage.Context, r *protocol.Command) quota {
 // room for one.
 func lookUp(c *stage.Context, key protocol.Key, fingerprint protocol.ID, q quota) (answer []byte, err error) {
 	if first := c.Recall(ledger.KeyFor(ledger.RecordKey, key.ID), c.Now); first != nil {
+		c.RenewRejections()
 		if !first.IsOf(fingerprint) {
 			return nil, group.ErrKeyReused
 		}
@@ -127,7 +128,7 @@ func command(c *stage.Context, r *protocol.Command) ([]byte, error) {
 	}
 	answer := protocol.EncodeAnswer(result, err, int(c.Rules))
 	if keyed && key == errortable.Stored {
-		c.Remember(ledger.KeyFor(ledger.RecordKey, r.Key.ID), q.time, q.Mark(fingerprint), answer)
+		c.RememberOutcome(ledger.KeyFor(ledger.RecordKey, r.Key.ID), q.time, q.Mark(fingerprint), answer, err != nil)
 	}
 	return answer, nil
 }

@@ -28,6 +28,9 @@ func lookUpBrief(c *stage.Context, key protocol.Key, fingerprint protocol.ID) (a
 	if first == nil {
 		first = c.Recall(ledger.KeyFor(ledger.RecordKey, key.ID), c.Now)
 	}
+	if first != nil {
+		c.RenewRejections()
+	}
 	switch {
 	case first == nil && c.BriefBytes() >= maxBriefBytes:
 		return nil, fmt.Errorf("clients have begun too many transactions here in %v: %w", BriefTime, group.ErrOverloaded)
@@ -62,11 +65,11 @@ func useIn(fingerprint protocol.ID) uint64 {
 	return binary.BigEndian.Uint64(fingerprint[8:])
 }
 
-func rememberBrief(c *stage.Context, key, fingerprint protocol.ID, outcome []byte) {
+func rememberBrief(c *stage.Context, key, fingerprint protocol.ID, outcome []byte, failed bool) {
 	if len(outcome) > maxBriefResult && c.BriefBytes() >= maxBriefBytes/2 {
 		outcome = nil
 	}
-	c.Remember(ledger.KeyFor(ledger.RecordOutcome, key), BriefTime, fingerprint, outcome)
+	c.RememberOutcome(ledger.KeyFor(ledger.RecordOutcome, key), BriefTime, fingerprint, outcome, failed)
 }
 
 // A Claim is the key of a transaction that has no outcome yet. The lock of the transaction's first group keeps it.
@@ -95,11 +98,11 @@ func (k *Claim) Take(c *stage.Context, key protocol.Key, hash protocol.ID) (firs
 func (k *Claim) Taken() bool { return len(k.Key) >= 2*len(protocol.ID{}) }
 
 // Remember keeps the encoded outcome under a key that is Taken.
-func (k *Claim) Remember(c *stage.Context, outcome []byte) {
+func (k *Claim) Remember(c *stage.Context, outcome []byte, failed bool) {
 	id, fingerprint := protocol.ID(k.Key), protocol.ID(k.Key[len(protocol.ID{}):])
 	if len(k.Key) > 2*len(protocol.ID{}) {
-		rememberBrief(c, id, fingerprint, outcome)
+		rememberBrief(c, id, fingerprint, outcome, failed)
 	} else {
-		c.Remember(ledger.KeyFor(ledger.RecordKey, id), k.KeyTime, fingerprint, outcome)
+		c.RememberOutcome(ledger.KeyFor(ledger.RecordKey, id), k.KeyTime, fingerprint, outcome, failed)
 	}
 }

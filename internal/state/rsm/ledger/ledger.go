@@ -39,6 +39,7 @@ const (
 	CounterFrozen   = "\x00f" // see Frozen
 	CounterAsker    = "\x00a" // see package messages. It needs feature.Identities
 	CounterUnset    = "\x00u" // see StateUnset
+	CounterRejected = "\x00j" // see RejectedAt. It needs feature.ForgottenRejections
 	IndexesKey      = "\x00i" // no counter: see package indexing
 	CopyKey         = "\x00c" // no counter: the name of the object of which this one is a copy, until it ends. Both need feature.GlobalIndexes
 	ownerKey        = "\x00o" // no counter: the name under which other groups know this one

@@ -79,6 +79,7 @@ func (l *Ledger) Join(old *Ledger) {
 	for _, counter := range []string{CounterDormant, CounterLife, CounterReported, CounterHorizon, CounterFrozen} {
 		l.Put(counter, nil)
 	}
+	l.Put(CounterRejected, nil) // it speaks only of the keys of one of them
 	l.Put(CounterAsker, asker)
 	l.Put(CounterUnset, unset)
 	if horizon != 0 {

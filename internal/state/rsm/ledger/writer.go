@@ -50,8 +50,15 @@ func (w *Writer) NewID(to string) protocol.ID {
 	return protocol.HashOf(append(binfmt.AppendNumbers(make([]byte, 0, 64), uint64(w.Group), w.Index, uint64(w.Item)), to...))
 }
 
-// Remember keeps an answer for a time.
+// Remember keeps an answer for a time. Neither it nor the answers before it are forgotten early, see RememberRejection.
 func (w *Writer) Remember(key string, keep time.Duration, fingerprint protocol.ID, answer []byte) {
+	if w.RejectedAt() != 0 {
+		w.Remove(CounterRejected)
+	}
+	w.setAnswer(key, keep, fingerprint, answer)
+}
+
+func (w *Writer) setAnswer(key string, keep time.Duration, fingerprint protocol.ID, answer []byte) {
 	value := binary.BigEndian.AppendUint64(make([]byte, 0, rememberedHead+len(answer)), uint64(w.Now+int64(keep)))
 	w.Set(key, append(append(value, fingerprint[:]...), answer...))
 }

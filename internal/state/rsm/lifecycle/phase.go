@@ -7,7 +7,7 @@
 //	Ended                    Dormant, Burying         at once, if the group still owes something (Life.BecomeDormant)
 //	Burying                  Dormant                  the last row has moved into the history (bury in package timeline)
 //	Dormant                  New, Active              the catalog or a command wakes the group (Wake)
-//	Dormant                  Ended                    the group owes nothing any more (Life.BecomeEnded)
+//	Dormant                  Ended                    it owes nothing more, or forgets its rejections (Life.BecomeEnded)
 //	New, Active, Dormant     Frozen, FrozenDormant    a rewind begins (Freeze), and back when it releases the object (Thaw)
 //	FrozenDormant            Reviving                 the rewind wakes an object that was alive at its time (Wake)
 //	Reviving                 Frozen                   the rewind has put the state back (stepRewind in package timeline)

@@ -100,6 +100,7 @@ func wake(w *ledger.Writer, life uint64) {
 		return
 	}
 	w.Remove(ledger.CounterDormant)
+	w.RenewRejections() // the session of the call that wakes it will have an answer
 	if feature.Lives.In(w.Rules) {
 		w.SetNumber(ledger.CounterLife, life)
 	}

@@ -56,7 +56,8 @@ const (
 	RequestHistory // see HistoryRequest
 	RequestIndex   // AskIndex
 
-	RequestRetryTimers // RetryTimers
+	RequestRetryTimers      // RetryTimers
+	RequestForgetRejections // ForgetRejections
 	requestKinds
 )
 
@@ -154,7 +155,8 @@ func (r *Request) Begins() bool { return r.Kind == RequestBegin || r.Kind == Req
 // session, since callers can use up those of its group and the slots of its node.
 func NeedsNoSession(request []byte) bool {
 	switch RequestKind(request[0]) {
-	case RequestDecide, RequestResolve, RequestInquire, RequestChores, RequestFallBack, RequestRelease, RequestHistory, RequestIndex:
+	case RequestDecide, RequestResolve, RequestInquire, RequestChores, RequestFallBack, RequestRelease,
+		RequestHistory, RequestIndex, RequestForgetRejections:
 		return true
 	}
 	return false

@@ -32,6 +32,13 @@ func (r *Request) LifeReported() LifeReported {
 	return LifeReported{Group: ident.GroupID(r.stamp), Life: r.number}
 }
 
+// ForgetRejections ends a dormant group for good, if it keeps only old rejections. Otherwise the Status of the answer
+// is StatusPending, and its Number is when to ask again, in ns since 1970. It needs feature.ForgottenRejections.
+type ForgetRejections struct{}
+
+// Request packs the request for sending.
+func (ForgetRejections) Request() Request { return Request{Kind: RequestForgetRejections} }
+
 // CancelTimers removes timers of one operation. In a state machine it needs feature.HeldTimers.
 type CancelTimers struct {
 	Operation string

@@ -3,7 +3,10 @@
 package stage
 
 import (
+	"time"
+
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -79,6 +82,8 @@ type Runner interface {
 	RunCommand(Command) (result []byte, key errortable.Key, err error)
 	// EndIfBlank ends an object that has no state.
 	EndIfBlank()
+	// IsBlank reports whether the group is an object that has no state.
+	IsBlank() bool
 }
 
 // Run runs a command. That wakes a dormant group, unless the command leaves nothing behind.
@@ -89,6 +94,15 @@ func (c *Context) Run(command Command) (result []byte, key errortable.Key, err e
 		lifecycle.Wake(&c.Writer)
 	}
 	return result, key, err
+}
+
+// RememberOutcome keeps the answer to a command or transaction, which may have failed.
+func (c *Context) RememberOutcome(key string, keep time.Duration, fingerprint protocol.ID, answer []byte, failed bool) {
+	if failed && c.Runner.IsBlank() && feature.ForgottenRejections.In(c.Rules) {
+		c.RememberRejection(key, keep, fingerprint, answer)
+	} else {
+		c.Remember(key, keep, fingerprint, answer)
+	}
 }
 
 // Refusal returns an error if the group is dormant, and the request may not wake it. A server asks after it has looked for a stored answer.

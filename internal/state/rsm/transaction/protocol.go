@@ -60,7 +60,7 @@ func (c *call) begin(r *protocol.Begin) (protocol.Answer, error) {
 func (c *call) conclude(l *Lock, o typedef.Outcome) []byte {
 	encoded := outcomeAnswer(o).Body
 	if l.Taken() && isAnswered(o) {
-		l.Remember(c.Context, encoded)
+		l.Remember(c.Context, encoded, o.Failed)
 	}
 	return encoded
 }
@@ -124,7 +124,8 @@ func (c *call) decide(id protocol.ID, d Decision) {
 			d.Participants[i].Outcome = outcomeAnswer(typedef.Outcome{Time: at}).Body
 		}
 	}
-	c.Remember(ledger.KeyFor(ledger.RecordOutcome, id), keys.BriefTime, protocol.ID{}, c.concludeOrdered(&l, d.Outcome))
+	outcome := c.concludeOrdered(&l, d.Outcome)
+	c.RememberOutcome(ledger.KeyFor(ledger.RecordOutcome, id), keys.BriefTime, protocol.ID{}, outcome, d.Outcome.Failed)
 	if len(d.Participants) > 0 {
 		c.Set(ledger.KeyFor(ledger.RecordDecision, id), appendParticipants(nil, d.Participants))
 	}

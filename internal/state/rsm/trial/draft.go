@@ -158,10 +158,13 @@ func (d *Draft) RunCommand(command stage.Command) (result []byte, key errortable
 
 // EndIfBlank implements stage.Runner.
 func (d *Draft) EndIfBlank() {
-	if len(d.data) == 0 {
+	if d.IsBlank() {
 		d.End()
 	}
 }
+
+// IsBlank implements stage.Runner.
+func (d *Draft) IsBlank() bool { return len(d.data) == 0 }
 
 // AppendResult ends the result of an item. It has all requests since the last result.
 func (d *Draft) AppendResult(it protocol.Item, run *protocol.Run, answer []byte) {
