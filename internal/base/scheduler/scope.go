@@ -62,33 +62,23 @@ type Event = <-chan struct{}
 // Await waits until one of at most three events has happened or, unless d is zero, until d is over. Then it returns
 // nil. If ctx or the scope ends first, it returns the reason.
 func (s *Scope) Await(ctx context.Context, d time.Duration, events ...Event) error {
+	w := &waiter{scope: s, ctx: ctx, hasOwnContext: ctx != s.ctx}
+	copy(w.events[:], events)
 	var over chan struct{}
 	if d > 0 {
 		over = make(chan struct{})
-		defer s.AfterFunc(d, func() { close(over) })()
+		defer s.AfterFunc(d, func() {
+			w.timedOut.Store(true)
+			close(over)
+		})()
 	}
-	var es [3]Event
-	copy(es[:], events)
-	var err error
-	if s.Park(func() bool {
-		for _, e := range [...]Event{es[0], es[1], es[2], over} {
-			select {
-			case <-e:
-				return true
-			default:
-			}
-		}
-		if err = ctx.Err(); err == nil && s.ctx.Err() != nil {
-			err = s.Err()
-		}
-		return err != nil
-	}) {
-		return err
+	if s.Park(w.isOver) {
+		return w.err
 	}
 	select {
-	case <-es[0]:
-	case <-es[1]:
-	case <-es[2]:
+	case <-w.events[0]:
+	case <-w.events[1]:
+	case <-w.events[2]:
 	case <-over:
 	case <-ctx.Done():
 		return ctx.Err()
@@ -96,6 +86,39 @@ func (s *Scope) Await(ctx context.Context, d time.Duration, events ...Event) err
 		return s.Err()
 	}
 	return nil
+}
+
+// A waiter is a call of Await. The simulator polls every waiter after every event, so isOver touches little memory.
+type waiter struct {
+	events        [3]Event
+	timedOut      atomic.Bool
+	hasOwnContext bool // ctx is not that of the scope
+	scope         *Scope
+	ctx           context.Context
+	err           error
+}
+
+func (w *waiter) isOver() bool {
+	for _, e := range &w.events {
+		if e == nil {
+			continue
+		}
+		select {
+		case <-e:
+			return true
+		default:
+		}
+	}
+	if w.timedOut.Load() {
+		return true
+	}
+	if !w.hasOwnContext && w.scope.Err() == nil {
+		return false
+	}
+	if w.err = w.ctx.Err(); w.err == nil {
+		w.err = w.scope.Err()
+	}
+	return w.err != nil
 }
 
 // Sleep waits for d. It returns false when ctx or the scope ended first.

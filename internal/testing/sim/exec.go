@@ -11,13 +11,14 @@ import (
 type process struct {
 	n       *node
 	ended   bool
-	new     []*coroutine
+	new     []func()
 	parked  []*coroutine
+	idle    []*coroutine // they are used again, since most of the cost of a short function is its new stack
 	current *coroutine
 }
 
 type coroutine struct {
-	body  func()
+	body  func() // nil while it is idle
 	yield func(struct{}) bool
 	next  func() (struct{}, bool)
 	stop  func()
@@ -32,11 +33,23 @@ func (p *process) Go(f func()) {
 	if p.ended {
 		return
 	}
-	p.new = append(p.new, &coroutine{body: f})
+	p.new = append(p.new, f)
 	p.n.busy()
 }
 
-func (p *process) start(c *coroutine) {
+func (p *process) start(body func()) {
+	var c *coroutine
+	if last := len(p.idle) - 1; last >= 0 {
+		c, p.idle = p.idle[last], p.idle[:last]
+	} else {
+		c = newCoroutine()
+	}
+	c.body = body
+	p.resume(c)
+}
+
+func newCoroutine() *coroutine {
+	c := new(coroutine)
 	c.next, c.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
 			if r := recover(); r != nil && r != any(errEnded) {
@@ -44,9 +57,12 @@ func (p *process) start(c *coroutine) {
 			}
 		}()
 		c.yield = yield
-		c.body()
+		for more := true; more; more = yield(struct{}{}) {
+			c.body()
+			c.body, c.ready = nil, nil
+		}
 	})
-	p.resume(c)
+	return c
 }
 
 func (p *process) resume(c *coroutine) {
@@ -59,6 +75,8 @@ func (p *process) resume(c *coroutine) {
 		c.stop()
 	case p.ended:
 		c.stop()
+	case c.body == nil:
+		p.idle = append(p.idle, c)
 	default:
 		p.parked = append(p.parked, c)
 	}
@@ -69,9 +87,9 @@ func (p *process) poll() {
 	for again := true; again && !p.ended; {
 		again = false
 		for len(p.new) > 0 && !p.ended {
-			c := p.new[0]
+			body := p.new[0]
 			p.new = p.new[1:]
-			p.start(c)
+			p.start(body)
 			again = true
 		}
 		for i := 0; i < len(p.parked) && !p.ended; i++ {
@@ -88,7 +106,7 @@ func (p *process) poll() {
 // end stops all coroutines, as the end of a process does.
 func (p *process) end() {
 	p.ended = true
-	p.new = nil
+	p.new, p.parked, p.idle = nil, append(p.parked, p.idle...), nil
 	for len(p.parked) > 0 {
 		c := p.parked[0]
 		p.parked = p.parked[1:]

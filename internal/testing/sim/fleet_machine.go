@@ -34,6 +34,7 @@ type machine struct {
 	identity   ident.FleetID // as the disk has it
 	inactive   bool          // it is drained and must not activate itself
 	moves      int           // how often its addresses changed
+	addrs      addresses     // a cache, since every message looks for its machine
 
 	later map[ident.NodeID]uint64 // the newest start of each other node that it has accepted
 
@@ -74,9 +75,17 @@ func gossipAddr(place, moves int) string { return fmt.Sprintf("10.0.%d.%d:7946",
 func (m *machine) wireAddr() string   { return wireAddr(m.node.place, m.moves) }
 func (m *machine) gossipAddr() string { return gossipAddr(m.node.place, m.moves) }
 
+type addresses struct {
+	moves        int
+	wire, gossip string
+}
+
 func (f *fleetRun) machineAt(addr string) *machine {
 	for _, m := range f.machines {
-		if m.wireAddr() == addr || m.gossipAddr() == addr {
+		if m.addrs.wire == "" || m.addrs.moves != m.moves {
+			m.addrs = addresses{m.moves, m.wireAddr(), m.gossipAddr()}
+		}
+		if m.addrs.wire == addr || m.addrs.gossip == addr {
 			return m
 		}
 	}
