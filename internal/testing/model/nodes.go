@@ -42,7 +42,7 @@ func throughAdmin(name string, json bool) Target {
 	if !json {
 		features |= Functions | Delays
 	}
-	return Target{Name: name, Features: features, Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, seed uint64, use func(System)) (err error) {
+	start := func(app *App, seed uint64, use func(System)) (err error) {
 		enter, err := memnet.PrepareBubble()
 		if err != nil {
 			return err
@@ -61,7 +61,8 @@ func throughAdmin(name string, json bool) Target {
 			}
 		})
 		return err
-	}}
+	}
+	return Target{Name: name, Features: features, Slack: 100 * time.Millisecond, Start: start}
 }
 
 type nodes struct {

@@ -36,8 +36,6 @@ type Disturbable interface {
 type Target struct {
 	Name     string
 	Features Features // that it can have
-	// Exclusive says that no other node may run in the process meanwhile.
-	Exclusive bool
 	// Slack is by how much its clocks differ.
 	Slack time.Duration
 	// Start starts a system, calls use, and ends the system. It returns an error if it cannot start.
@@ -101,15 +99,7 @@ type runner struct {
 	restored bool
 }
 
-var process sync.RWMutex // see Target.Exclusive
-
 func runOnce(t Target, c *Case, seed uint64) report {
-	lock := process.RLocker()
-	if t.Exclusive {
-		lock = &process
-	}
-	lock.Lock()
-	defer lock.Unlock()
 	r := &runner{app: newApp(c), report: report{Result: driver.NewResult()}, began: make(map[int]int), ids: make(map[string]int)}
 	r.model = model{types: c.Types, app: r.app, slack: t.Slack, worlds: []*world{{}}, upgraded: Nodes, acted: make(map[int]time.Duration)}
 	r.model.contents = map[string]*contents{"": {next: make(map[int]*contents)}}
