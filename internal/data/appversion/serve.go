@@ -124,7 +124,7 @@ func (v Voters) Replaces(next, now *Type) bool {
 	if next.Like(now) || next.Opaque || now.Opaque {
 		return true
 	}
-	if !next.hasTablesOf(now) {
+	if !next.hasTablesOf(now) || !v.mayWriteRows(next, now) {
 		return false
 	}
 	if has, _ := next.Has(slices.Concat(now.Commands, now.Queries)); !has || next.schema.Version == 0 || now.schema.Version == 0 {

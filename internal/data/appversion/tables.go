@@ -55,6 +55,28 @@ func (t *Type) hasTablesOf(o *Type) bool {
 	})
 }
 
+// markNeeds begins a mark of a table that a majority of the voters must have before the build converts its rows.
+const markNeeds = "#needs" + separator
+
+// NeedsMark returns what must be added to Type.Fields to publish that the build needs a mark in other builds.
+func NeedsMark(table, mark string) string { return markNeeds + table + separator + mark }
+
+// mayWriteRows reports whether the voters let the type next write all rows that they let the type now write.
+func (v Voters) mayWriteRows(next, now *Type) bool {
+	first, _ := slices.BinarySearch(next.Fields, markNeeds)
+	for _, field := range next.Fields[first:] {
+		needed, isNeed := strings.CutPrefix(field, markNeeds)
+		if !isNeed {
+			break
+		}
+		table, mark, _ := strings.Cut(needed, separator)
+		if !v.Agree(table, mark) && !now.HasMarks([]string{field}) {
+			return false
+		}
+	}
+	return true
+}
+
 // markRetention begins what a build publishes of how long it keeps the items of a stream. Unlike other marks, it does not affect which calls a build serves.
 const markRetention = "#retention" + separator
 

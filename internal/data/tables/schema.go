@@ -159,6 +159,12 @@ func (s *Schema) Marks() (marks []string) {
 			if today == "" {
 				own = append(own, droppedFieldMark(path))
 			}
+			if today == "" && strings.Contains(path, ".") { // see Tx.carried
+				marks = append(marks, appversion.NeedsMark(t.Name, droppedFieldMark(path)))
+			}
+		}
+		for _, mark := range t.Form.needs {
+			marks = append(marks, appversion.NeedsMark(t.Name, mark))
 		}
 		if isStream(t.KeyShape) {
 			marks = append(marks, appversion.RetentionMark(t.Name, t.Keep.text()))
