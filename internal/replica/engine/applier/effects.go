@@ -82,13 +82,27 @@ func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
 	if r == nil || ctx.Err() != nil { // it may have given up only because the node stops leading
 		return err
 	}
-	switch failure := ld.giveUp(ctx, e, r); {
+	switch failure := ld.finish(ctx, e, r); {
 	case ld.neverFits(r.GiveUp().Command, failure):
 		return effects.TooLarge(failure.Error())
 	case failure != nil:
 		return fmt.Errorf("%v: %w", err, failure)
 	}
 	return nil
+}
+
+// While a leader hands over its group, it proposes the result of an effect again so often, with such pauses.
+const handoverTries, handoverPause = 20, 100 * time.Millisecond
+
+// finish is giveUp, and waits for a transfer of leadership. Another attempt would only repeat the work meanwhile.
+func (ld *actor) finish(ctx context.Context, e *timers.Effect, r *protocol.Request) error {
+	err := ld.giveUp(ctx, e, r)
+	for tries := 0; tries < handoverTries && errors.Is(err, ErrTransferring); tries++ {
+		if err = scheduler.Sleep(ctx, ld.a.node.Exec, handoverPause); err == nil {
+			err = ld.giveUp(ctx, e, r)
+		}
+	}
+	return err
 }
 
 // neverFits reports whether the command that ends an effect has failed because of its own size. A state that is merely
