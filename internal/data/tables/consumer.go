@@ -32,6 +32,12 @@ func (c consumer) key(stream string) string {
 	return ""
 }
 
+// inheritsBatch reports whether a batch is pending that the consumer has not sent. An object that a rewind revives has
+// new streams, but still has the batches that it left when it ended. They must not be replaced.
+func (c consumer) inheritsBatch(stream string, pending Pending) bool {
+	return !c.Keyed && pending(c.Name, stream)
+}
+
 // done returns the number of the last item that a consumer has taken, or that an operator has skipped.
 func (c consumer) done(stream string, pending Pending) uint64 {
 	if pending(c.Name, c.key(stream)) {
@@ -61,7 +67,8 @@ func (tx *Tx) pendingItems(stream string, c consumer) []Item {
 
 // consumerDue reports whether serveConsumers has something to do for one.
 func (t *Table) consumerDue(c consumer, last uint64, pending Pending) bool {
-	return c.Done < last && slices.Contains(t.Consumers, c.Name) && !pending(c.Name, c.key(t.Name))
+	return c.Done < last && slices.Contains(t.Consumers, c.Name) && !pending(c.Name, c.key(t.Name)) &&
+		!c.inheritsBatch(t.Name, pending)
 }
 
 // serveConsumers gives their next batches to those that are idle.
@@ -161,6 +168,9 @@ type flush struct {
 func (f *flush) consumer(stream string, c consumer, last uint64) error {
 	if c.Sent == last {
 		return nil
+	}
+	if c.inheritsBatch(stream, f.tx.leader.pending) {
+		c.Keyed = true
 	}
 	l, pending := f.tx.leader, f.tx.pendingItems(stream, c)
 	behind := fmt.Errorf("%q lacks %d items: %w", c.Name, last-c.Sent+uint64(len(pending)), ErrBehind)
