@@ -10,7 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
@@ -75,15 +74,13 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 	if s.Cut = old.Cut; s.Cut != nil && !sameType { // a backup must not take the saved state for one of this type
 		s.Cut.GiveUp()
 	}
-	object := s.Effects.Object
-	if s.Effects, err = schedule.JoinEffects(&old.Effects, &s.Effects); err != nil {
+	s.Time, s.Rules = max(s.Time, old.Time), max(s.Rules, old.Rules, feature.Lives.Since())
+	if s.Effects, err = schedule.JoinEffects(&old.Effects, &s.Effects, s.Rules); err != nil {
 		return nil, fmt.Errorf("the group that had the name still has effects: %w", err)
 	}
-	messages.KeepTag(&s.Ledger, s.Effects.Object-object)
 	if old.sessions.Highest() > s.sessions.Highest() {
 		s.sessions = old.sessions
 	}
-	s.Time, s.Rules = max(s.Time, old.Time), max(s.Rules, old.Rules, feature.Lives.Since())
 	return io.MultiReader(bytes.NewReader(s.Head()), s.inheritedRows(), snapshot), nil
 }
 

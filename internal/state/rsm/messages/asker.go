@@ -38,10 +38,3 @@ func tagged(w *ledger.Writer, m outbox.Message) outbox.Message {
 func answersAnother(w *ledger.Writer, r *protocol.Deliver) bool {
 	return r.IsReply && r.Asker != 0 && r.Asker != tagOf(w)
 }
-
-// KeepTag preserves the tag of an object whose identity has risen by some amount.
-func KeepTag(l *ledger.Ledger, rise uint64) {
-	if base := l.Number(ledger.CounterAsker); base != 0 {
-		l.Put(ledger.CounterAsker, binfmt.AppendNumbers(nil, base-rise))
-	}
-}

@@ -142,8 +142,14 @@ func AppendChecksum(b []byte, all *timers.Timers, effects *timers.Effects) []byt
 
 // JoinEffects returns the effects of a group that has ended, followed by those of the next one. The next one may be
 // a backup of the same object. An effect that both have keeps its place, and belongs to the restored object.
-func JoinEffects(old, next *timers.Effects) (timers.Effects, error) {
-	all := timers.Effects{Object: old.Last + next.Object, Last: old.Last + next.Last}
+//
+// The restored object keeps its identity, which its questions carry. Its successors get higher ones than any object of
+// either group has had.
+func JoinEffects(old, next *timers.Effects, rules uint8) (timers.Effects, error) {
+	all := timers.Effects{Object: next.Object, Last: old.Last + next.Last}
+	if !feature.Identities.In(rules) { // then Object is the position up to which the effects are detached
+		all.Object += old.Last
+	}
 	for _, e := range old.Ordered() {
 		left := *e
 		left.Object = timers.NoObject

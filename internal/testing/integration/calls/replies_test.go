@@ -91,7 +91,7 @@ func TestHazard482_AReplyReachesARevivedObject(t *testing.T) {
 	})
 }
 
-// The restored object has another GroupID, and inherits from a group whose identities have risen.
+// The restored object has another GroupID, and inherits from a group that has had further objects.
 func TestHazard482_AReplyReachesARestoredObject(t *testing.T) {
 	withHelpDesk(t, func(h *helpDesk) {
 		h.opens("ann")
@@ -101,5 +101,24 @@ func TestHazard482_AReplyReachesARestoredObject(t *testing.T) {
 		time.Sleep(time.Minute)
 		testbed.Restored(h.T, h.node, view.RestoreOptions{Selection: view.Selection{Names: []string{"t"}}}, file)
 		h.answers("ann, for ann")
+	})
+}
+
+// The restore takes the name back to a time before bob, whose question still waits.
+func TestHazard482_AReplyMissesTheSuccessorOfARestoredObject(t *testing.T) {
+	withHelpDesk(t, func(h *helpDesk) {
+		noErrors(h.T, h.node.AddConsensusGroup(h.Context(), "desk", 3, h.desks))
+		h.opens("ann")
+		time.Sleep(time.Minute)
+		file, _ := testbed.BackUp(h.T, h.node, view.BackupOptions{})
+		noErrors(h.T, h.node.RemoveConsensusGroup(h.Context(), "desk"))
+		h.ends()
+		h.opens("bob")
+		h.ends()
+		time.Sleep(time.Minute)
+		testbed.Restored(h.T, h.node, view.RestoreOptions{Selection: view.Selection{Names: []string{"t"}}}, file)
+		h.ends()
+		h.opens("cem")
+		h.answers("cem, for cem")
 	})
 }
