@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model/functions"
 	"github.com/raftfleet/raftfleet/internal/testing/model/indexes"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
+	"github.com/raftfleet/raftfleet/internal/testing/model/work"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
@@ -30,6 +31,7 @@ func models(events io.Writer, features model.Features, theme string) (all []driv
 	return append(all,
 		deploys.New(fleets, deploys.Theme(theme)),
 		past.New(fleets, past.Theme(theme)),
+		work.New(fleets, work.Theme(theme)),
 		indexes.New(fleets, indexes.Theme(theme)),
 		functions.New(fleets, theme),
 		functions.NewProgress(fleets, theme),

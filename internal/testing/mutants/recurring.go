@@ -18,15 +18,9 @@ var recurringMutants = []Mutant{
 		Scope: inModel("Grouptest", failingTimers), CaughtBy: inModel("Grouptest", failingTimers),
 	},
 	{
-		Name: "start-forgets-failed-timers", Hazard: 481, File: "internal/replica/engine/applier/due.go", Level: ByTest,
-		Old: "t != nil && mark.Index != 0 {", New: "t != nil && false {",
-		Why:      "the model does not read reports",
-		CaughtBy: "./internal/testing/integration/calls -run ^TestHazard481_AFailedTimerIsKeptAndReported",
-	},
-	{
 		Name: "next-leader-reports-no-loss", Hazard: 481, File: "internal/replica/engine/applier/report.go", Level: ByTest,
 		Old: "t.leads || t.Batch != nil", New: "t.Batch != nil",
-		Why:      "the model does not read reports",
+		Why:      "no leader of the model fails just as it loses a timer",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard481_TheNextLeaderReportsALossThatItCommits",
 	},
 	{
