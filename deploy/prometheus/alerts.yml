@@ -79,6 +79,13 @@ groups:
           summary: "Objects of {{ $labels.job }} have lost failed timers: {{ $labels.cause }}."
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleettimerslost
 
+      - alert: RaftfleetMessagesFailed
+        expr: sum by (job) (increase(raftfleet_messages_failed_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Groups of {{ $labels.job }} have dropped messages or replies whose commands returned errors."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetmessagesfailed
+
       - alert: RaftfleetLockHeld
         expr: max by (job) (raftfleet_transaction_locks_oldest_age_seconds) > 60
         for: 1m

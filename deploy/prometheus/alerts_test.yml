@@ -65,6 +65,7 @@ tests:
       - {series: 'raftfleet_timers_failed{job="shop",instance="a",type="order"}', values: "0x16 3x43"}
       - {series: 'raftfleet_timers_lost_total{job="shop",instance="a",cause="limit"}', values: "0x16 1x43"}
       - {series: 'raftfleet_timers_lost_total{job="shop",instance="a",cause="remove_after"}', values: "0x60"}
+      - {series: 'raftfleet_messages_failed_total{job="shop",instance="a"}', values: "0x16 1x43"}
       - {series: 'raftfleet_calls_not_served_total{job="shop",instance="a",cause="rate"}', values: "0+600x60"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m, exp_samples: []}
@@ -75,6 +76,7 @@ tests:
           - {labels: '{alertname="RaftfleetKeysFillUp"}', value: 1}
           - {labels: '{alertname="RaftfleetLockHeld"}', value: 1}
           - {labels: '{alertname="RaftfleetMemoryShort"}', value: 1}
+          - {labels: '{alertname="RaftfleetMessagesFailed"}', value: 1}
           - {labels: '{alertname="RaftfleetTimersFail"}', value: 1}
           - {labels: '{alertname="RaftfleetTimersLost"}', value: 1}
           - {labels: '{alertname="RaftfleetTokenOverRate"}', value: 1}
