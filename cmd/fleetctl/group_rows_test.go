@@ -232,8 +232,8 @@ func TestDoctorShowsWhatABuildLacks(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			expectProblems(t, f.Node(0), want...)
 		}
-		deploy(newForum().Definition, "consumer_unknown", "index_unknown")
-		deploy(bareForum(), "table_unknown", "table_unknown")
+		deploy(newForum().Definition, "consumer_removed", "consumer_unknown", "index_unknown")
+		deploy(bareForum(), "consumer_removed", "table_unknown", "table_unknown")
 		if row := rowsOf(t, f.Node(0), view.RowFilter{Table: "posts"}).Rows[0]; string(row.Value) != `{"Seq":1,"a":"secret"}` || row.Note == "" {
 			t.Errorf("the row is %s, with the note %q", row.Value, row.Note)
 		}

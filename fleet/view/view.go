@@ -369,7 +369,7 @@ type Problem struct {
 	// starting, certificate, address_unresolved, udp_blocked, gossip_blocked, releases_differ, tokens_differ,
 	// index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind,
 	// history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs,
-	// global_index_interrupted, global_index_unknown, consumer_incomplete.
+	// global_index_interrupted, global_index_unknown, consumer_incomplete, consumer_removed.
 	Kind   string `json:"kind"`
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`

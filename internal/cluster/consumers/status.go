@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -13,22 +14,29 @@ import (
 func Describe(c *catalog.Machine) (all []view.NewConsumer) {
 	visits, names := c.Visits(), c.Names()
 	for _, consumer := range consumersIn(c, nil) {
-		visit := visits[consumer]
-		lacking, hasType := poll(c, consumer)
-		if !hasType || (visit.Finished() && len(lacking) == 0) {
+		visit, builds := visits[consumer], poll(c, consumer)
+		if !builds.present || (visit.Finished() && builds.everywhere()) {
 			continue
 		}
 		v := view.NewConsumer{Type: consumer.Type, Stream: consumer.Stream, Name: consumer.Name}
-		for _, n := range lacking {
+		for _, n := range builds.lacking {
 			v.Lacking = append(v.Lacking, names.Of(n.ID))
 		}
 		slices.Sort(v.Lacking)
-		if visit != nil && len(lacking) == 0 {
+		if visit != nil && builds.everywhere() {
 			describeVisit(&v, c, visit)
 		}
 		all = append(all, v)
 	}
 	return all
+}
+
+// Removed returns the consumers that all builds once had, and that none has now, although they were not dropped.
+func Removed(c *catalog.Machine) []appversion.Consumer {
+	return slices.DeleteFunc(consumersIn(c, nil), func(consumer appversion.Consumer) bool {
+		builds := poll(c, consumer)
+		return builds.present || !builds.needed
+	})
 }
 
 func describeVisit(v *view.NewConsumer, c *catalog.Machine, visit *catalog.Visit) {

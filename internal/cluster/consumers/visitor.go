@@ -7,7 +7,10 @@
 //
 // All progress is in a catalog.Visit, which is changed by compare-and-set. The next leader of the catalog continues
 // from there, and a deposed one does no harm. While a node lacks the consumer, as during a rollback, streams may begin
-// without it. The visit is therefore removed then, and starts over with the next deploy.
+// without it. The visit is therefore void then, and starts over with the next deploy.
+//
+// A void visit stays until all builds have dropped the consumer or lack its type. That is how the fleet knows, without
+// loading an object, that items wait for a consumer which no build has.
 //
 //	visitor.go  when a visit begins and ends
 //	walk.go     going through the objects
@@ -107,18 +110,32 @@ func mayHost(c *catalog.Machine, n *catalog.Node) bool {
 	return (n.State != placement.Dead && n.State != placement.Inactive) || c.NumHosted(n.ID) > 0
 }
 
-// poll returns the nodes whose builds lack a consumer, and whether any build has the consumer's type.
-func poll(c *catalog.Machine, consumer appversion.Consumer) (lacking []catalog.Node, hasType bool) {
+// support says what the builds that have a consumer's type make of the consumer.
+type support struct {
+	lacking []catalog.Node // whose builds lack it
+	present bool           // some build has it, or may have it
+	needed  bool           // some build has not dropped it
+}
+
+func (s support) everywhere() bool { return s.present && len(s.lacking) == 0 }
+
+func poll(c *catalog.Machine, consumer appversion.Consumer) (s support) {
 	for _, n := range c.Nodes() {
 		if n.Build == nil || !mayHost(c, &n) {
 			continue
 		}
-		hasType = hasType || n.Build.Type(consumer.Type) != nil
+		t := n.Build.Type(consumer.Type)
+		if t == nil {
+			continue
+		}
+		s.needed = s.needed || !t.Drops(consumer)
 		if n.Build.Lacks(consumer) {
-			lacking = append(lacking, n)
+			s.lacking = append(s.lacking, n)
+		} else {
+			s.present = true
 		}
 	}
-	return lacking, hasType
+	return s
 }
 
 // advanceAll takes one step for each consumer, and reports whether any has made progress. Consumers that were added
@@ -141,13 +158,14 @@ func (v *Visitor) advanceAll(ctx context.Context, c *catalog.Machine, all []appv
 func (v *Visitor) advance(
 	ctx context.Context, c *catalog.Machine, consumer appversion.Consumer, visit *catalog.Visit,
 ) (worked bool, err error) {
-	lacking, hasType := poll(c, consumer)
-	wanted, now := hasType && len(lacking) == 0, v.Router.Clock.Now()
+	builds, now := poll(c, consumer), v.Router.Clock.Now()
 	switch {
-	case !wanted && visit != nil:
+	case !builds.needed && visit != nil:
 		return true, v.record(ctx, consumer, visit, nil)
-	case !wanted:
-	case visit == nil || visit.Catalog != c.ID(): // a recovered catalog may have lost a rollback
+	case !builds.everywhere() && visit != nil && !visit.Void:
+		return true, v.record(ctx, consumer, visit, visit.Voided())
+	case !builds.everywhere():
+	case visit == nil || visit.Void || visit.Catalog != c.ID(): // a recovered catalog may have lost a rollback
 		first := &catalog.Visit{Consumer: consumer, Catalog: c.ID(), Began: now.UnixNano()}
 		return true, v.record(ctx, consumer, visit, first)
 	case visit.Below == 0 && now.Sub(time.Unix(0, visit.Began)).Abs() < settleTime:

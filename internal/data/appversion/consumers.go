@@ -5,6 +5,10 @@ import "strings"
 // ReaderMark returns the mark of a table that has a stream of changes, or of a stream that has a consumer.
 func ReaderMark(name string) string { return "reader " + name }
 
+// DroppedMark returns the mark of a table whose index or consumer is declared as dropped. The empty name stands for the
+// table itself.
+func DroppedMark(name string) string { return "dropped " + name }
+
 // A Consumer names a consumer of a type's stream.
 type Consumer struct {
 	Type   string `json:"type"`
@@ -34,4 +38,9 @@ func (b *Build) Consumers() (all []Consumer) {
 func (b *Build) Lacks(c Consumer) bool {
 	t := b.Type(c.Type)
 	return t != nil && !t.Opaque && !t.HasTableMark(c.Stream, ReaderMark(c.Name))
+}
+
+// Drops reports whether the type declares that a consumer, or its whole stream, is no longer needed.
+func (t *Type) Drops(c Consumer) bool {
+	return t.HasTableMark(c.Stream, DroppedMark(c.Name)) || t.HasTableMark(c.Stream, DroppedMark(""))
 }

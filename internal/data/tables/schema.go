@@ -181,7 +181,7 @@ func versionMark(version int) string { return "version " + strconv.Itoa(version)
 func fieldMark(path string) string   { return "field " + path }
 func uniqueMark(name string) string  { return "unique " + name }
 func readerMark(name string) string  { return appversion.ReaderMark(name) }
-func droppedMark(name string) string { return "dropped " + name }
+func droppedMark(name string) string { return appversion.DroppedMark(name) }
 
 func indexMarkPrefix(name string) string  { return "index " + name + " " }
 func droppedFieldMark(path string) string { return "drops field " + path }

@@ -78,7 +78,7 @@ func (s *SetBuild) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	m.putNode(&next)
 	m.buildsChanged()
-	m.forgetVisits(at, s.Build.Lacks)
+	m.voidVisits(at, s.Build.Lacks)
 	return nothing, nil
 }
 

@@ -161,7 +161,7 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	m.putGroup(g)
 	m.outdateIndexes(g.Type, at)
-	m.forgetVisits(at, func(c appversion.Consumer) bool { return c.Type == g.Type })
+	m.voidVisits(at, func(c appversion.Consumer) bool { return c.Type == g.Type })
 	if m.histories[g.Type] != nil {
 		m.releaseAll(at)
 	}

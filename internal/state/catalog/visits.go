@@ -15,12 +15,15 @@ import (
 // A Visit records how far the fleet has got in bringing a consumer to the objects that are older than it. It is among
 // the settings, and is changed with SwapSetting. It needs feature.ConsumerVisits.
 //
-// A visit only holds while all builds have the consumer. So the entry that publishes a build without it also removes
+// A visit only holds while all builds have the consumer. So the entry that publishes a build without it also voids
 // the visit, and no rollback can go unnoticed, however short it is.
 type Visit struct {
 	Consumer appversion.Consumer `json:"consumer"`
 	Catalog  ident.GroupID       `json:"catalog"` // in which it has begun
 	Began    int64               `json:"began"`   // in ns since 1970
+	// Void says that the visit must begin again. It then only records that all builds once had the consumer, so objects
+	// may still keep items for it.
+	Void bool `json:"void,omitempty"`
 
 	// The objects to visit are all with an ID below Older, and those below Below that have begun with a state, as after
 	// a restore. Both are 0 until the first step, and Below rises later.
@@ -54,6 +57,9 @@ func (v *Visit) Setting() string {
 	return string(b)
 }
 
+// Voided returns what remains of the visit when it no longer holds.
+func (v *Visit) Voided() *Visit { return &Visit{Consumer: v.Consumer, Void: true} }
+
 // Finished reports whether all objects to visit have the consumer.
 func (v *Visit) Finished() bool { return v != nil && v.Below != 0 && v.Done == v.Total }
 
@@ -64,7 +70,7 @@ func readVisit(key, value string) *Visit {
 	return nil
 }
 
-// Visits returns all visits, also those that are finished.
+// Visits returns all visits, also those that are finished or void.
 func (m *Machine) Visits() map[appversion.Consumer]*Visit {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -77,15 +83,15 @@ func (m *Machine) Visits() map[appversion.Consumer]*Visit {
 	return all
 }
 
-// forgetVisits removes the visits of some consumers, so that they begin again.
-func (m *Machine) forgetVisits(at moment, selects func(appversion.Consumer) bool) {
+// voidVisits voids the visits of some consumers, so that they begin again.
+func (m *Machine) voidVisits(at moment, selects func(appversion.Consumer) bool) {
 	if !feature.ConsumerVisits.In(feature.Version(at.rules)) {
 		return
 	}
 	for key, value := range m.settings {
-		if v := readVisit(key, value); v != nil && selects(v.Consumer) {
+		if v := readVisit(key, value); v != nil && !v.Void && selects(v.Consumer) {
 			m.settings = maps.Clone(m.settings)
-			delete(m.settings, key)
+			m.settings[key] = v.Voided().Setting()
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 )
 
-func TestABuildWithoutAConsumerRemovesItsVisit(t *testing.T) {
+func TestABuildWithoutAConsumerVoidsItsVisit(t *testing.T) {
 	build := func(consumers ...string) *appversion.Build {
 		fields := []string{appversion.RetentionMark("events", ""), appversion.TableMark("rows", "reader changes")}
 		for _, name := range consumers {
@@ -27,13 +27,14 @@ func TestABuildWithoutAConsumerRemovesItsVisit(t *testing.T) {
 		t.Fatalf("the visits are %v, want %v", got, want)
 	}
 	f.must(&SetBuild{ID: 3, Build: build("mail")})
-	delete(want, appversion.Consumer{Type: "t", Stream: "events", Name: "export"})
-	if got := f.m.Visits(); len(got) != 1 || !reflect.DeepEqual(got, want) {
+	export := appversion.Consumer{Type: "t", Stream: "events", Name: "export"}
+	want[export] = &Visit{Consumer: export, Void: true}
+	if got := f.m.Visits(); !reflect.DeepEqual(got, want) {
 		t.Errorf("after a rollback, the visits are %v, want %v", got, want)
 	}
 }
 
-func TestAnAdoptionRemovesTheVisitsOfItsType(t *testing.T) {
+func TestAnAdoptionVoidsTheVisitsOfItsType(t *testing.T) {
 	old := newFixture(t, 1)
 	left := copyOf(t, old.m)
 	lost := old.add("lost", 1)
@@ -43,7 +44,7 @@ func TestAnAdoptionRemovesTheVisitsOfItsType(t *testing.T) {
 		f.must(&SwapSetting{Key: VisitKey(c), New: (&Visit{Consumer: c, Older: 9, Below: 9}).Setting()})
 	}
 	f.must(&AdoptGroup{Group: lost.ID, Name: lost.Name, Type: lost.Type, First: lost.First(), Members: lost.First()})
-	if got := f.m.Visits(); len(got) != 1 || got[other] == nil {
-		t.Errorf("the visits are %v, want only that of the other type", got)
+	if got := f.m.Visits(); len(got) != 2 || !got[own].Void || got[other].Void {
+		t.Errorf("the visits are %v, want only that of the other type to hold", got)
 	}
 }

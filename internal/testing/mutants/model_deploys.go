@@ -19,6 +19,12 @@ var deployMutants = []Mutant{
 		Old: "case !exists, g.Phase == catalog.Archived,", New: "case !exists, g.Phase == catalog.Serving,",
 		Scope: idleConsumers, CaughtBy: idleConsumers,
 	},
+	{
+		Name: "removed-consumer-is-forgotten", Hazard: 484, File: "internal/state/catalog/visits.go", Level: ByTest,
+		Old: "m.settings[key] = v.Voided().Setting()", New: "delete(m.settings, key)",
+		Why:      "the model does not read reports",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestARemovedConsumerIsReported",
+	},
 	foundByDeploys("streams-share-their-positions", "internal/data/tables/stream.go",
 		"tx.leader.Incarnation ^ r.Salt,", "tx.leader.Incarnation,", "consumers"),
 	foundByDeploys("copy-gives-its-consumer-the-original-name", "internal/replica/engine/applier/effects.go",

@@ -50,7 +50,7 @@ var workMutants = []Mutant{
 		"return len(command) > limit", "return len(command) > 100*limit", "results"),
 
 	foundInWork("work-new-consumer-skips-idle-objects", 484, "internal/cluster/consumers/visitor.go",
-		"hasType && len(lacking) == 0,", "hasType && len(lacking) < 0,", "deploys"),
+		"s.present && len(s.lacking) == 0", "s.present && len(s.lacking) < 0", "deploys"),
 	foundInWork("work-new-consumer-skips-restored-objects", 484, "internal/cluster/consumers/walk.go",
 		"g.ID < visit.Older || (g.Loaded && g.ID < visit.Below)", "g.ID < visit.Older", "restores"),
 	foundInWork("work-timer-waits-on-a-canary", 486, "internal/replica/engine/evaluate.go",

@@ -37,7 +37,7 @@ export function pendingWork(g) {
 const mostRows = 50;
 
 // unlisted are the kinds of problems with background work that the tables of the page do not show.
-const unlisted = new Set(['timers_late', 'timers_wait', 'effect_stuck', 'consumer_behind', 'consumer_unknown', 'table_limit']);
+const unlisted = new Set(['timers_late', 'timers_wait', 'effect_stuck', 'consumer_behind', 'consumer_unknown', 'consumer_removed', 'table_limit']);
 
 const silent = (list) => list.unanswered.length > 0 && h('p', { class: 'failed' }, `No answer from ${list.unanswered.join(', ')}, so the list may be incomplete.`);
 

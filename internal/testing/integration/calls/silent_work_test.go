@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
 
 // startUnloading starts a fleet that unloads idle groups soon. The result can read the metrics of all nodes.
@@ -180,6 +181,40 @@ func TestAnOverdueTimerWaitsForTheClockOfANewNode(t *testing.T) {
 		deploy(typ)
 		if at, err := rang.Call(ctx, f.Node(0), "a"); err != nil || at.Before(fixed.Add(-time.Minute)) {
 			t.Errorf("the timer has fired at %v, %v; want %v or later", at, err, fixed)
+		}
+	})
+}
+
+func TestARemovedConsumerIsReportedUntilItReturnsOrIsDropped(t *testing.T) {
+	t.Parallel()
+	define := func() (*group.Definition[int], *group.StreamOf[int]) {
+		typ := defineNumber("payer")
+		return typ, group.Stream[int](typ, "events")
+	}
+	with, events := define()
+	group.Consume(events, "export", func(context.Context, group.Caller, string, []group.Item[int]) error { return nil })
+	without, _ := define()
+	dropped, events := define()
+	events.DroppedConsumers("export")
+	noStream := defineNumber("payer").DroppedTables("events")
+	fleettest.Synctest(t, func(t *testing.T) {
+		f := fleettest.Start(t, 1, with)
+		time.Sleep(10 * time.Second)
+		for i, step := range []struct {
+			typ      group.Type
+			reported bool
+		}{
+			{without, true}, {without, true}, {dropped, false}, {without, false},
+			{with, false}, {without, true}, {with, false}, {noStream, false},
+			{with, false}, {defineNumber("other"), false},
+		} {
+			f.Deploy(0, step.typ)
+			time.Sleep(10 * time.Second)
+			s, err := f.Node(0).Status(t.Context())
+			noErrors(t, err)
+			if _, reported := testbed.ProblemOf(s, "consumer_removed"); reported != step.reported || len(s.NewConsumers) > 0 {
+				t.Fatalf("after deploy %d, the problems are %v and the new consumers %v", i, s.Problems, s.NewConsumers)
+			}
 		}
 	})
 }
