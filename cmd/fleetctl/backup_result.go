@@ -81,6 +81,10 @@ func describeRestored(done *view.Restored, o view.RestoreOptions) string {
 		text += fmt.Sprintf(format, plural(len(done.Existing), "group"), quote.Line(firstOf(done.Existing, 20)))
 	}
 	text += textIf(o.PauseEffects && !o.DryRun, "; their effects are paused until fleetctl backup resume-effects")
+	if done.StillPaused > 0 && !o.PauseEffects {
+		text += "; the effects of " + plural(done.StillPaused, "group") +
+			" were paused in the backup, and stay paused until fleetctl backup resume-effects"
+	}
 	if done.OverdueTimers+done.PendingEffects == 0 {
 		return text
 	}
@@ -88,6 +92,10 @@ func describeRestored(done *view.Restored, o view.RestoreOptions) string {
 	if o.DryRun {
 		will = "would"
 	}
+	when := textIf(done.StillPaused > 0, " unless paused")
+	if o.PauseEffects {
+		when = " after the pause"
+	}
 	return fmt.Sprintf("%s\n%s %s fire at once, and %s %s run%s", text, plural(done.OverdueTimers, "overdue timer"), will,
-		plural(done.PendingEffects, "pending effect"), will, textIf(o.PauseEffects, " after the pause"))
+		plural(done.PendingEffects, "pending effect"), will, when)
 }

@@ -112,6 +112,9 @@ type Restored struct {
 	// will start. All of this work may have been done since the backup. Both cover the groups that Groups counts.
 	OverdueTimers  int `json:"overdue_timers,omitempty"`
 	PendingEffects int `json:"pending_effects,omitempty"`
+	// StillPaused counts the restored groups whose effects were paused when the backup was made. They are paused again,
+	// as with [RestoreOptions.PauseEffects].
+	StillPaused int `json:"still_paused,omitempty"`
 }
 
 // RestoredDuplicate is a key of a unique global index that several rows have after a restore.

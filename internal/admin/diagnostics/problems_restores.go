@@ -14,11 +14,15 @@ func (in *Inspector) RestoreProblems() (problems []view.Problem) {
 	}
 	for _, r := range c.Restores() {
 		p := view.Problem{
-			Kind: "restore_incomplete", Thing: r.Backup, Reason: "the restore of backup " + r.Backup + " is not complete, so its groups do not serve",
+			Kind: "restore_incomplete", Thing: r.BackupID(),
+			Reason: "the restore of backup " + r.Backup + " is not complete, so its groups do not serve",
 			Remedy: "wait for it, or repeat fleetctl backup restore if it was interrupted; to continue without the missing groups use fleetctl backup accept",
 		}
 		if r.Complete {
 			p.Kind, p.Reason = "effects_paused", "the effects of the groups from backup "+r.Backup+" are paused"
+			if r.Backup != r.BackupID() {
+				p.Reason = "the groups whose effects were paused in backup " + r.BackupID() + " are still paused"
+			}
 			p.Remedy = "unless this is a rehearsal: fleetctl backup resume-effects"
 		}
 		named := slices.ContainsFunc(problems, func(o view.Problem) bool { return o.Reason == p.Reason })

@@ -44,6 +44,8 @@ type Head struct {
 	Follow []FollowRule `json:"follow,omitempty"`
 	// Histories says how much history the types keep. Backups of release 4 and older have none.
 	Histories map[string]HistoryPolicy `json:"histories,omitempty"`
+	// EffectsPaused says that the effects of the whole fleet were paused, including those of groups yet to be added.
+	EffectsPaused bool `json:"effects_paused,omitempty"`
 	// Processes identifies the processes of the nodes that said how far their logs go.
 	Processes map[ident.NodeID]uint64 `json:"processes,omitempty"`
 	// Program is nil in backups of release 4 and older, in the envelope of an encrypted one, and if it is too large.
@@ -131,6 +133,8 @@ type Group struct {
 	Index uint64 `json:"index"`
 	// Kept says that the group was removed, and its state was kept. Another group may have its name.
 	Kept bool `json:"kept,omitempty"`
+	// EffectsPaused says that a restore had paused the group's effects. Backups of release 7 and older do not record it.
+	EffectsPaused bool `json:"effects_paused,omitempty"`
 	// Unused are the names of groups that nobody had used. They have all but their names in common, and no state. Name is the first.
 	Unused []string `json:"unused,omitempty"`
 

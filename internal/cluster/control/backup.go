@@ -132,6 +132,8 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 		NextGroup: c.NextGroup(), Groups: make(map[string]int), Limits: planner.Changed(c.Settings()),
 		Histories: make(map[string]backup.HistoryPolicy),
 	}
+	restores := c.Restores()
+	head.EffectsPaused = restores.PauseAll()
 	for _, r := range c.FollowRules() {
 		head.Follow = append(head.Follow, backup.FollowRule(r))
 	}
@@ -151,9 +153,9 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 		case g.Phase == catalog.Loading, g.Type == globalindex.ShardType, !o.Has(g.Name, g.Type), g.Phase == catalog.Archived && !o.All():
 			continue
 		case g.Phase == catalog.Archived:
-			kept = append(kept, describe(g))
+			kept = append(kept, describe(g, restores))
 		default:
-			living = append(living, describe(g))
+			living = append(living, describe(g, restores))
 		}
 		head.Groups[g.Type]++
 	}
@@ -207,9 +209,9 @@ func refuseWhileRestored(c catalog.View) error {
 	return nil
 }
 
-func describe(g *catalog.Group) backup.Group {
+func describe(g *catalog.Group, restores catalog.Restores) backup.Group {
 	return backup.Group{Name: g.Name, Type: g.Type, ID: g.ID, Replicas: g.Replicas, Config: []byte(g.Config), Kept: g.Phase == catalog.Archived,
-		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map()}
+		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), EffectsPaused: restores.Pause(g)}
 }
 
 // unusedGroups returns the selected groups that nobody has used yet, many in one record.

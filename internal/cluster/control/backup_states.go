@@ -52,7 +52,7 @@ func (s *states) read(ctx context.Context, g *backup.Group, use func(state io.Re
 			record.Phase == tried.Phase:
 			return failed
 		case record.ID != g.ID && !g.Kept:
-			*g = describe(record)
+			*g = describe(record, c.Restores())
 			g.Kept = false // as when the backup began
 		}
 		if failed = s.readGroup(ctx, record, g, use); failed == nil || ctx.Err() != nil {

@@ -50,6 +50,7 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	}
 	chain.TempDir = ctl.tempDir
 	head := &chain.Head
+	o.PauseEffects = o.PauseEffects || head.EffectsPaused
 	release, err := ctl.Router.Role.HoldTable(ctx)
 	if err != nil {
 		return none, err
@@ -179,6 +180,7 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 	var left leftOut
 	var due workTally
 	var types atomics.Map
+	pauses := &carriedPauses{Restores: ctl, backup: head.ID, types: make(map[string]bool)}
 	done, err := restore(func(ctx context.Context, g *backup.Group, state io.Reader) error {
 		name := cmp.Or(o.As, g.Name)
 		if len(g.Unused) > 0 {
@@ -204,9 +206,17 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 				return err
 			}
 		}
+		if g.EffectsPaused && !o.PauseEffects {
+			if err := pauses.record(ctx, name, g.Type); err != nil {
+				return err
+			}
+		}
 		err = ctl.addFrom(ctx, head, g, name, state, o)
 		if err == nil {
 			due.add(work)
+		}
+		if err == nil || errors.Is(err, backup.ErrAlready) {
+			due.countPause(g)
 		}
 		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
 			return left.add(backup.ErrAlready, name)
@@ -219,7 +229,7 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 		return err
 	})
 	done.Groups, done.Already, done.Existing = done.Groups-left.asAdded, done.Already-left.asAlready, slices.Sorted(slices.Values(left.names))
-	due.report(&done)
+	due.report(&done, head)
 	return done, err
 }
 
@@ -362,7 +372,12 @@ func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.G
 	} else if o.AllowDuplicates {
 		keys = AllowDuplicates
 	}
-	how := fmt.Sprintf("%sof %s: it was group %s at index %d", restoredFrom(head), head.Created.Format(backup.TimeFormat), g.ID, g.Index)
+	origin := restoredFrom(head)
+	if g.EffectsPaused {
+		origin = catalog.RestoredFrom(catalog.WithItsPause(head.ID))
+	}
+	how := fmt.Sprintf("%sof %s: it was group %s at index %d",
+		origin, head.Created.Format(backup.TimeFormat), g.ID, g.Index)
 	if c := ctl.Catalog.Load(); g.Kept && c != nil {
 		if there, ok := c.Archive(name); ok && there.Recovered == how {
 			return backup.ErrAlready

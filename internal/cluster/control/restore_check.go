@@ -48,6 +48,7 @@ func (k *restoreCheck) look(_ context.Context, g *backup.Group, state io.Reader)
 		return err
 	}
 	k.due.add(work)
+	k.due.countPause(g)
 	if k.keys == nil {
 		return nil
 	}
@@ -121,7 +122,7 @@ func (k *restoreCheck) dryRun(
 		return !exists || g.Lingers()
 	})
 	done.Groups, done.Existing = done.Groups-k.kept.asAdded, slices.Sorted(slices.Values(append(inUse, k.kept.names...)))
-	k.due.report(&done)
+	k.due.report(&done, k.head)
 	found, err := k.duplicates(ctx)
 	done.Duplicates, done.DuplicateKeys = found.Duplicates, found.DuplicateKeys
 	return done, err

@@ -27,7 +27,11 @@ func (ctl *Restores) holdRestore(ctx context.Context, c *catalog.Machine, backup
 	}
 	parts, set := this.Split(), make(map[string]string)
 	for _, before := range c.Restores() {
-		if before.Complete && !c.HasRestored(before) || this.Whole() && !(before.Backup == backup && before.Paused && before.Complete) {
+		running := slices.ContainsFunc(c.Restores(), func(r catalog.Restore) bool {
+			return !r.Complete && r.Backup == before.BackupID() // it records a group's pause before it adds the group
+		})
+		gone := before.Complete && !running && !c.HasRestored(before)
+		if gone || (this.Whole() && !(before.BackupID() == backup && before.Paused && before.Complete)) {
 			set[before.Key()] = "" // its groups are gone, or this restore takes them over
 		}
 		if before.Paused && (!before.Complete || c.HasRestored(before)) {

@@ -18,13 +18,22 @@ func (ctl *Restores) dueWorkOf(g *backup.Group, state io.Reader) (rsm.DueWork, i
 }
 
 // A workTally sums the due work of the groups that a restore adds. It is safe for concurrent use.
-type workTally struct{ timers, effects atomic.Int64 }
+type workTally struct{ timers, effects, paused atomic.Int64 }
 
 func (t *workTally) add(work rsm.DueWork) {
 	t.timers.Add(int64(work.Timers))
 	t.effects.Add(int64(work.Effects))
 }
 
-func (t *workTally) report(to *view.Restored) {
+func (t *workTally) countPause(g *backup.Group) {
+	if g.EffectsPaused && !g.Kept {
+		t.paused.Add(1)
+	}
+}
+
+func (t *workTally) report(to *view.Restored, head *backup.Head) {
+	if to.StillPaused = int(t.paused.Load()); head.EffectsPaused {
+		to.StillPaused = to.Groups + to.Already // with those that nobody had used
+	}
 	to.OverdueTimers, to.PendingEffects = int(t.timers.Load()), int(t.effects.Load())
 }

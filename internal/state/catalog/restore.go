@@ -17,7 +17,7 @@ import (
 //
 // Until the restore is complete, its groups stay closed, and no node creates a group that it may still add.
 type Restore struct {
-	Backup string `json:"backup"` // its ID
+	Backup string `json:"backup"` // its ID, or the result of WithItsPause
 	// Names, Prefix and Type select the groups, by the names that they get. If all are empty, the whole fleet is restored.
 	Names  []string `json:"names,omitempty"`
 	Prefix string   `json:"prefix,omitempty"`
@@ -35,6 +35,13 @@ const restorePrefix = "restore."
 
 // RestoredFrom begins Group.Recovered of the groups that were restored from a backup.
 func RestoredFrom(backup string) string { return "restored from backup " + backup + " " }
+
+// WithItsPause returns what stands for a backup's ID in the groups that were paused when the backup was made. A record
+// with this text covers only those groups, while a record with the plain ID covers them along with the others.
+func WithItsPause(backup string) string { return backup + " (with its pause)" }
+
+// BackupID returns the ID of the backup.
+func (r Restore) BackupID() string { return strings.TrimSuffix(r.Backup, WithItsPause("")) }
 
 // Whole reports whether all groups of the backup are restored.
 func (r Restore) Whole() bool { return len(r.Names) == 0 && r.Prefix == "" && r.Type == "" }
@@ -155,6 +162,11 @@ func (all Restores) PausedOrigin(g *Group) string {
 // Pause reports whether the effects of a group must not run.
 func (all Restores) Pause(g *Group) bool {
 	return slices.ContainsFunc(all, func(r Restore) bool { return r.Paused && r.Covers(g) })
+}
+
+// PauseAll reports whether the effects of the whole fleet are paused.
+func (all Restores) PauseAll() bool {
+	return slices.ContainsFunc(all, func(r Restore) bool { return r.Paused && r.Whole() })
 }
 
 // Await returns an error if a restore may still add a group of this name. typeName is empty if it is not known.

@@ -64,6 +64,18 @@ var backupMutants = append([]Mutant{
 		CaughtBy: "./internal/testing/integration/storage -run ^TestHazard63_PausedEffectsDoNotRun$",
 	},
 	{
+		Name: "backup-forgets-a-paused-group", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
+		Old: "EffectsPaused: restores.Pause(g)", New: "EffectsPaused: false && restores.Pause(g)",
+		Why:      "the simulator pauses no effects",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestAPauseOfEffectsOutlastsABackup$",
+	},
+	{
+		Name: "backup-forgets-a-paused-fleet", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
+		Old: "= restores.PauseAll()", New: "= false && restores.PauseAll()",
+		Why:      "the simulator pauses no effects",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestAPauseOfEffectsOutlastsABackup$",
+	},
+	{
 		Name: "second-restore-repeats-tokens", Hazard: 63, File: "internal/cluster/control/restore_ids.go", Level: ByTest,
 		Old: "ident.GroupAt(now); first", New: "ident.GroupAt(time.Time{}); first",
 		Why:      "the simulator restores a backup only once",

@@ -3,6 +3,8 @@ package calls_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -216,5 +218,71 @@ func TestARemovedConsumerIsReportedUntilItReturnsOrIsDropped(t *testing.T) {
 				t.Fatalf("after deploy %d, the problems are %v and the new consumers %v", i, s.Problems, s.NewConsumers)
 			}
 		}
+	})
+}
+
+func TestAPauseOfEffectsOutlastsABackup(t *testing.T) {
+	t.Parallel()
+	const copies = 18 // more than get a record of their own
+	var providerWorks atomic.Bool
+	var mailed sync.Map
+	typ, start := defineMailer(func(ctx context.Context) error {
+		if !providerWorks.Load() {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		mailed.Store(group.NameOf(ctx), true)
+		return nil
+	})
+	fleettest.Synctest(t, func(t *testing.T) {
+		n, ctx := fleettest.Start(t, 1, typ).Node(0), t.Context()
+		expect := func(when string, want int) {
+			t.Helper()
+			time.Sleep(10 * time.Second)
+			var got []any
+			for name := range mailed.Range {
+				got = append(got, name)
+			}
+			if len(got) != want {
+				t.Fatalf("%s: the effects of %v have run, want those of %d groups", when, got, want)
+			}
+		}
+		restore := func(o view.RestoreOptions, backup []byte, paused int) {
+			t.Helper()
+			if done := restored(t, n, o, backup); done.StillPaused != paused {
+				t.Errorf("the restore says that %d groups are still paused, want %d", done.StillPaused, paused)
+			}
+		}
+		noErrors(t, n.AddConsensusGroup(ctx, "a", 1, typ))
+		_, err := start.Call(ctx, n, "a")
+		noErrors(t, err)
+		backup, _ := backUp(t, n, view.BackupOptions{})
+		for i := range copies {
+			only := view.Selection{Names: []string{"a"}}
+			restore(view.RestoreOptions{Selection: only, As: fmt.Sprint("copy", i), PauseEffects: true}, backup, 0)
+		}
+		backup, _ = backUp(t, n, view.BackupOptions{})
+
+		providerWorks.Store(true)
+		n = fleettest.Start(t, 1, typ).Node(0)
+		restore(view.RestoreOptions{DryRun: true}, backup, copies)
+		restore(view.RestoreOptions{}, backup, copies)
+		expect("after the restore", 1)
+		restore(view.RestoreOptions{}, backup, copies)
+		expect("after its repetition", 1)
+		testbed.AwaitProblem(t, n, "effects_paused")
+		noErrors(t, n.ResumeEffects(ctx))
+		expect("after the pause", 1+copies)
+
+		mailed.Clear()
+		n = fleettest.Start(t, 1, typ).Node(0)
+		restore(view.RestoreOptions{PauseEffects: true}, backup, copies)
+		backup, _ = backUp(t, n, view.BackupOptions{})
+		n = fleettest.Start(t, 1, typ).Node(0)
+		restore(view.RestoreOptions{}, backup, 1+copies)
+		noErrors(t, n.AddConsensusGroup(ctx, "later", 1, typ))
+		_, err = start.Call(ctx, n, "later")
+		noErrors(t, err)
+		expect("after the restore of a paused fleet", 0)
 	})
 }
