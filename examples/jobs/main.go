@@ -34,6 +34,13 @@ type Subscription struct {
 	Receipt  string // of the last payment
 }
 
+// A Payment is the argument of the effect. It returns to the subscription with the provider's receipt.
+type Payment struct {
+	Plan    Plan
+	Period  int // from 1 on
+	Receipt string
+}
+
 // maxDeclines is how often a card may be declined for one period.
 const maxDeclines = 3
 
@@ -57,25 +64,30 @@ func init() {
 		// If this timer fires again after a restore, the key is the same. Another try after a decline needs a new key,
 		// or the provider would only repeat its answer.
 		key := fmt.Sprintf("period %d, try %d", s.Paid+1, s.Declines+1)
-		return group.None{}, charge.Do(m, key, s.Plan)
+		return group.None{}, charge.Do(m, key, Payment{Plan: s.Plan, Period: s.Paid + 1})
 	})
 }
 
 // charge calls the payment provider, which a command must not do itself.
-var charge = group.Effect(subscriptions, "charge", func(ctx context.Context, _ group.Caller, _ string, p Plan) error {
-	receipt, err := payments.Charge(ctx, group.IdempotencyKeyOf(ctx), p.Card, p.Cents)
+var charge = group.Effect(subscriptions, "charge", chargeCard).Timeout(10 * time.Second)
+
+func chargeCard(ctx context.Context, _ group.Caller, _ string, p Payment) (err error) {
+	p.Receipt, err = payments.Charge(ctx, group.IdempotencyKeyOf(ctx), p.Plan.Card, p.Plan.Cents)
 	switch {
 	case errors.Is(err, errDeclined):
 		return declined.GiveUp()
 	case err != nil:
 		return err // the card may have been charged, so the fleet tries again with the same key
 	}
-	return paid.Finish(receipt)
-}).Timeout(10 * time.Second)
+	return paid.Finish(p)
+}
 
 var paid = group.CommandWithMeta(subscriptions, "paid",
-	func(m group.Meta, s *Subscription, receipt string) (group.None, error) {
-		s.Paid, s.Declines, s.Receipt = s.Paid+1, 0, receipt
+	func(m group.Meta, s *Subscription, p Payment) (group.None, error) {
+		if p.Period <= s.Paid { // a rewind has changed the state while the payment was pending
+			return group.None{}, nil
+		}
+		s.Paid, s.Declines, s.Receipt = p.Period, 0, p.Receipt
 		if s.Status != "active" {
 			return group.None{}, nil
 		}

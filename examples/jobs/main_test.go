@@ -54,6 +54,15 @@ func TestRenewsUntilCanceled(t *testing.T) {
 	expect(t, g, "canceled", 13)
 }
 
+func TestAPeriodCountsOnce(t *testing.T) {
+	g := grouptest.New(t, subscriptions)
+	signUp(t, g, "4242", month)
+	check(t, g.AdvanceWithEffects(t.Context(), time.Hour))
+	_, err := paid.Call(t.Context(), g, "s", Payment{Period: 1, Receipt: "again"})
+	check(t, err)
+	expect(t, g, "active", 1)
+}
+
 func TestTriesADeclinedCardAgainWithNewKeys(t *testing.T) {
 	g := grouptest.New(t, subscriptions)
 	signUp(t, g, "0000", month)
