@@ -21,7 +21,7 @@ func (in *Inspector) failingTimerProblems(only string) (out []view.Problem) {
 	for _, name := range slices.Sorted(maps.Keys(failing)) {
 		for _, sum := range [...]timerSum{failing[name], failed[name]} {
 			if sum.timers > 0 {
-				out = append(out, failingTimerProblem(name, sum))
+				out = append(out, failingTimerProblem(in.Name, name, sum))
 			}
 		}
 	}
@@ -43,7 +43,7 @@ func (s timerSum) plus(group string, more timers.Sample) timerSum {
 	return s
 }
 
-func failingTimerProblem(typeName string, sum timerSum) view.Problem {
+func failingTimerProblem(node, typeName string, sum timerSum) view.Problem {
 	e, which := sum.example, "--type "+quote.Shell(typeName)
 	p := view.Problem{
 		Kind: "timer_failing", Thing: sum.group, Command: "fleetctl timer failures " + which,
@@ -59,8 +59,9 @@ func failingTimerProblem(typeName string, sum timerSum) view.Problem {
 			"; to list them use fleetctl timer failures; to give them up use fleetctl timer discard"
 	}
 	p.Reason = fmt.Sprintf("its timer %s with the key %q %s: %s", e.Operation, e.Key, what, firstLine(e.Failure.Error))
-	if sum.timers > 1 {
-		p.Reason += fmt.Sprintf(" (and %s in objects of type %q)", count(sum.timers-1, "other timer"), typeName)
+	if sum.timers > 1 { // without the node's name, equal counts of several nodes would be shown as one
+		others := count(sum.timers-1, "other timer")
+		p.Reason += fmt.Sprintf(" (and %s in objects of type %q on node %s)", others, typeName, node)
 	}
 	return p
 }
