@@ -63,7 +63,7 @@ func (n *Node) checkAllAnswered(ctx context.Context, f view.EffectFilter, change
 		err = fmt.Errorf("no answer from %s: %w", strings.Join(rest.Unanswered, ", "), rpc.ErrNobodyToAsk)
 	}
 	if err != nil {
-		return fmt.Errorf("%d effects were changed, but perhaps not all, so repeat it: %w", changed, err)
+		return fmt.Errorf("%d effects were changed, but perhaps not all: %w", changed, err)
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ func (ctl *Effects) changeEffectsEverywhere(ctx context.Context, c *catalog.Mach
 		}
 	}
 	if err != nil {
-		return changed, fmt.Errorf("%d effects were changed, but perhaps not all, so repeat it: %w", changed, err)
+		return changed, fmt.Errorf("%d effects were changed, but perhaps not all: %w", changed, err)
 	}
 	return changed, nil
 }
