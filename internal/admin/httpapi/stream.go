@@ -301,7 +301,9 @@ func (t *callStream) query(c streamCall, inline bool) (reads bool) {
 		t.beginInline(ctx)
 		defer t.endInline(ctx) // after a panic, nobody must take over a stream that has ended
 	}
+	t.silence.reads.Add(1)
 	a := t.answer(ctx, c.Request)
+	t.silence.reads.Add(-1)
 	t.inline.judge(time.Since(began), ctx.end())
 	t.calls.Add(-1) // before the client can send the next one
 	if reads = inline && t.endInline(ctx); reads && a.Size() <= callBytes {
@@ -381,8 +383,8 @@ func (t *callStream) startWatch(q *callstream.Request) {
 	t.tasks.Go(func() {
 		defer t.endAfterPanic()
 		defer func() { forget(); place.Release(); bytes.Release() }()
-		t.silence.watches.Add(1)
-		defer t.silence.watches.Add(-1)
+		t.silence.reads.Add(1)
+		defer t.silence.reads.Add(-1)
 		for a := range t.node.Answers(ctx, q, t.who.Rights) {
 			if ctx.Err() != nil || !t.send(q, a) {
 				return

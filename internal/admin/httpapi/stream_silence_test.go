@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"io"
 	"net/http/httptest"
 	"testing"
@@ -27,6 +28,15 @@ func (n *pausedNode) Beat() callstream.Answer {
 	return n.streamNode.Beat()
 }
 
+// Answer works on a query of the group "long" beyond its timeout, as a leader does.
+func (n *pausedNode) Answer(ctx context.Context, q *callstream.Request, rights httpapi.Rights) callstream.Answer {
+	if q.Name == "long" {
+		<-ctx.Done() // another goroutine reads from here on
+		<-n.release
+	}
+	return n.streamNode.Answer(ctx, q, rights)
+}
+
 type duplexRecorder struct{ *httptest.ResponseRecorder }
 
 func (duplexRecorder) EnableFullDuplex() error { return nil }
@@ -37,6 +47,7 @@ func TestHazard485_NoCommandStartsAfterALongSilence(t *testing.T) {
 	for name, c := range map[string]struct {
 		silence                time.Duration
 		paused, watches, dated bool
+		queries                bool
 		starts                 bool
 	}{
 		"a short silence":            {silence: short, starts: true},
@@ -45,11 +56,13 @@ func TestHazard485_NoCommandStartsAfterALongSilence(t *testing.T) {
 		"a long pause":               {silence: long, paused: true},
 		"a watcher":                  {silence: long, watches: true, starts: true},
 		"a watcher and a long pause": {silence: long + time.Second, watches: true, paused: true},
+		"a long query":               {silence: long, queries: true, starts: true},
 		"a newer client":             {silence: long, dated: true, starts: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := &pausedNode{streamNode: &streamNode{Node: admintest.New(), watches: make(chan bool, 2)}}
-			n.resume = make(chan struct{})
+			n.resume, n.release = make(chan struct{}), make(chan struct{})
+			defer close(n.release)
 			if c.paused {
 				defer close(n.resume)
 			} else {
@@ -70,6 +83,10 @@ func TestHazard485_NoCommandStartsAfterALongSilence(t *testing.T) {
 			go server.Handler().ServeHTTP(duplexRecorder{httptest.NewRecorder()}, r)
 			if c.watches {
 				out.Write((&callstream.Request{Number: 1, Verb: callstream.Watch, Name: "g"}).Append(nil))
+			}
+			if c.queries {
+				query := callstream.Request{Number: 1, Verb: callstream.Query, Name: "long", Overtime: time.Hour}
+				out.Write(query.Append(nil))
 			}
 
 			time.Sleep(c.silence)

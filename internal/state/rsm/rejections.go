@@ -19,7 +19,7 @@ import (
 //     timeout is over. Together, these limits are well below RejectionTime.
 //
 // Clients of releases up to 7 do not say when they sent an attempt. A node closes their connections after a silence of
-// MaxDelay instead. That does not cover a connection with watches, or one that is slow but never silent.
+// MaxDelay instead. That does not cover a connection with watches or long queries, or a slow one that is never silent.
 
 // RejectionTime is for how long after its last call a group keeps its rejections, even if its type has no room.
 const RejectionTime = 4 * time.Minute
