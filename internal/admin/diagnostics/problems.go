@@ -145,7 +145,7 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 		}
 	}
 	moving := slices.DeleteFunc(groups, func(g *catalog.Group) bool { return !hasMajority(g, in.Peers.Hears) }) // the others get no members
-	out = append(out, capacityProblems(c, in.Types)...)
+	out = append(out, capacityProblems(c, in.Types, in.Clock.Now())...)
 	out = append(out, tooFewMembers(moving, nodes, table.placement)...)
 	out = append(out, archiveProblems(c.Archives(), func(name string) bool { _, ok := c.Group(name); return ok }, ns, in.Peers.Hears)...)
 	for _, id := range table.unresponsive {

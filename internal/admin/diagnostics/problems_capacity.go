@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 const groupsLimit, lingeringLimit = "groups_limit", "lingering_limit"
@@ -18,7 +20,7 @@ const groupsLimit, lingeringLimit = "groups_limit", "lingering_limit"
 func isNearLimit(used, limit int) bool { return limit >= 10 && used >= limit-limit/10 }
 
 // capacityProblems warns before the fleet, or a type that this node knows, has no room for more groups.
-func capacityProblems(c *catalog.Machine, types map[string]group.Type) (out []view.Problem) {
+func capacityProblems(c *catalog.Machine, types map[string]group.Type, now time.Time) (out []view.Problem) {
 	if used := c.NumCounted(""); isNearLimit(used, c.Capacity()) {
 		out = append(out, view.Problem{
 			Kind: groupsLimit, Thing: "fleet",
@@ -28,12 +30,12 @@ func capacityProblems(c *catalog.Machine, types map[string]group.Type) (out []vi
 	}
 	for _, name := range slices.Sorted(maps.Keys(types)) {
 		limits := limitsOf(types[name])
-		if used := c.NumLingering(name); isNearLimit(used, limits.MaxLingering) && !c.History(name).Kept() {
+		if !c.History(name).Kept() && lacksRoomToLinger(c, name, limits.MaxLingering, now) {
 			out = append(out, view.Problem{
 				Kind: lingeringLimit, Thing: name,
 				Reason: fmt.Sprintf("%d groups of this type have ended or were never created, but still store idempotency keys "+
 					"or messages, and calls that create a group fail once there are %d, unless old rejections can be forgotten",
-					used, limits.MaxLingering),
+					c.NumLingering(name), limits.MaxLingering),
 				Remedy: "declare which commands create an object with Creates, shorten KeepKeys, " +
 					"or raise MaxLingering in the type's OnDemand",
 			})
@@ -47,6 +49,24 @@ func capacityProblems(c *catalog.Machine, types map[string]group.Type) (out []vi
 		}
 	}
 	return out
+}
+
+// lacksRoomToLinger reports whether a type is near MaxLingering even without the rejections that it could forget now.
+// The fleet forgets them only when it needs room, so a healthy type can stay at its limit for good.
+func lacksRoomToLinger(c *catalog.Machine, typeName string, limit int, now time.Time) bool {
+	used, old := c.NumLingering(typeName), now.Add(-rsm.RejectionTime).UnixNano()
+	if !isNearLimit(used, limit) {
+		return false
+	}
+	for g := range c.EachGroup() {
+		if g.OnlyRejections && g.Type == typeName && g.Created <= old {
+			used--
+		}
+		if !isNearLimit(used, limit) {
+			return false
+		}
+	}
+	return true
 }
 
 // limitsOf returns zeros if a type has no limits.

@@ -351,6 +351,7 @@ func TestDoctorWarnsBeforeATypeReachesMaxLingering(t *testing.T) {
 	reject := group.Command0(d, "reject", func(*int) (int, error) { return 0, errors.New("no") })
 	fleettest.Synctest(t, func(t *testing.T) {
 		ctx, node := t.Context(), fleettest.Start(t, 1, d).Node(0)
+		time.Sleep(15 * time.Second) // the cluster version rises
 		for count := 1; count <= 9; count++ {
 			_, _ = reject.Call(ctx, node, fmt.Sprint("typo/", count), group.WithKey("k"))
 			awaitListed(ctx, t, node, count)
@@ -358,6 +359,11 @@ func TestDoctorWarnsBeforeATypeReachesMaxLingering(t *testing.T) {
 			if _, warns := problemOf(status, "lingering_limit"); err != nil || warns != (count == 9) {
 				t.Errorf("with %d of 10 groups: %v, %v", count, status.Problems, err)
 			}
+		}
+		time.Sleep(5 * time.Minute)
+		status, err := node.Status(ctx)
+		if _, warns := problemOf(status, "lingering_limit"); err != nil || warns {
+			t.Errorf("with rejections that can be forgotten: %v, %v", status.Problems, err)
 		}
 	})
 }
