@@ -184,7 +184,7 @@ func (k *call) attempt(
 		q.Overtime = left - q.Timeout
 	}
 	if q.Verb == callstream.Command {
-		q.Sent = k.client.groups.fleetCount()
+		q.Sent = s.stamp.Load()
 	}
 	answers, err := s.send(ctx, q)
 	if err != nil {

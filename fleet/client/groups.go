@@ -72,16 +72,6 @@ func (g *groups) setClock(count uint64) {
 	g.clock, g.clockAt = count, time.Now()
 }
 
-// fleetCount returns the fleet's clock, or 0 if no node has told it.
-func (g *groups) fleetCount() uint64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.clock == 0 {
-		return 0
-	}
-	return g.clock + uint64(time.Since(g.clockAt)/callstream.CountUnit)
-}
-
 // use returns the entry of a name, and the leader if it is known. Call leave afterwards.
 func (g *groups) use(name string) (*entry, ident.NodeID) {
 	g.mu.Lock()

@@ -35,6 +35,7 @@ type stream struct {
 	greeted  chan struct{} // closed at the first beat
 	requests *callstream.Queue
 	beat     atomic.Pointer[callstream.Beat] // the last one
+	stamp    atomic.Int64                    // of that beat
 	patience atomic.Int32                    // beats that may still be missed
 	slots    *quota.Bound                    // one for each call without an answer, also if its caller has left
 
@@ -179,6 +180,7 @@ func (c *Client) receive(s *stream, body io.Reader) error {
 			s.deliver(a)
 			continue
 		}
+		s.stamp.Store(a.Stamp)
 		if !foreign {
 			c.keys.hasSlots.Store(a.Beat.KeySlots) // another fleet may have taken over the addresses
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/poster"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
@@ -120,7 +119,7 @@ func optionsOf(q *callstream.Request) group.CallOption {
 
 // accept checks a request, and completes its options from this node's definition of the type.
 func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi.Rights) *callstream.Failure {
-	if q.Sent != 0 && q.IsLate(session.CountAt(n.Router().Clock.RoughNow())) {
+	if q.Sent != 0 && q.IsLate(n.Router().Exec.Monotonic()) {
 		refusal := callstream.Refusal(group.NotProposed, fmt.Errorf("the call took more than %v to reach node %s: %w",
 			callstream.MaxDelay, n.Name, group.ErrOverloaded))
 		refusal.Retry = true

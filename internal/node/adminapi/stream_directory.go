@@ -26,6 +26,7 @@ type nodeList struct {
 // Beat implements httpapi.StreamNode.
 func (n *Node) Beat() callstream.Answer {
 	a := n.Backend.Beat()
+	a.Stamp = n.Router().Exec.Monotonic()
 	_, a.Beat.Nodes = n.listedNodes()
 	return a
 }

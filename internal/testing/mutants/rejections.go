@@ -29,7 +29,7 @@ var rejectionMutants = []Mutant{
 	inRejections("forgotten-group-counts-as-ended", "internal/state/catalog/command_end.go",
 		"g.OnlyRejections && !e.Effects", "false", rejectionsOnANode),
 	inRejections("late-attempt-outlives-its-rejection", "fleet/client/call.go",
-		"q.Sent = k.client.groups.fleetCount()", "q.Sent = 0", rejectionsOnANode),
+		"q.Sent = s.stamp.Load()", "q.Sent = 0", rejectionsOnANode),
 	inRejections("silent-stream-of-an-old-client-stays", "internal/admin/httpapi/stream_silence.go",
 		"s.opened = time.Now()", "_ = s", silentStreams),
 }

@@ -102,14 +102,14 @@ type Request struct {
 	ReadsIdentity bool
 	// Overtime is how much longer than Timeout the client waits for a Query that a leader is working on. It sends Cancel when it gives up.
 	Overtime time.Duration
-	// Sent is the fleet's clock in CountUnits when the client sent a Command. It is 0 if the client does not know that
-	// clock, or is of release 7 or older.
-	Sent uint64
+	// Sent is the last Answer.Stamp that the client had got on the stream when it sent a Command. So a node compares its
+	// clock only with itself. It is 0 if the client or the node is of release 7 or older.
+	Sent int64
 }
 
-// IsLate reports whether the request has exceeded MaxDelay. now is the fleet's clock in CountUnits.
-func (q *Request) IsLate(now uint64) bool {
-	return q.Sent != 0 && q.Safeguard() == attempts.Key && now > q.Sent && now-q.Sent > uint64(MaxDelay/CountUnit)
+// IsLate reports whether the request has exceeded MaxDelay. now is the node's monotonic clock.
+func (q *Request) IsLate(now int64) bool {
+	return q.Sent != 0 && q.Safeguard() == attempts.Key && time.Duration(now-q.Sent) > MaxDelay
 }
 
 // NeedsLeader reports whether the request is a call that only the leader of its group answers.
@@ -195,6 +195,7 @@ type Answer struct {
 	Names   []string // for List
 	Failure *Failure
 	Beat    *Beat
+	Stamp   int64 // with a Beat: the node's monotonic clock, see Request.Sent
 
 	Directory *Directory // for ListNodes and ListRoutes
 }
@@ -227,14 +228,17 @@ func (a *Answer) fields(c *coder) {
 		number(c, &a.Beat.Nodes)
 	}
 	// Answers without the following fields keep the bytes of release 6.
-	settled := a.Failure != nil && a.Failure.Settled
-	if (c.reads && c.more()) || a.Directory != nil || settled {
+	settled, stamped := a.Failure != nil && a.Failure.Settled, a.Stamp != 0
+	if (c.reads && c.more()) || a.Directory != nil || settled || stamped {
 		if present(c, &a.Directory) {
 			a.Directory.fields(c)
 		}
 	}
-	if (c.reads && c.more() && a.Failure != nil) || settled {
+	if a.Failure != nil && ((c.reads && c.more()) || settled || stamped) {
 		c.flag(&a.Failure.Settled)
+	}
+	if (c.reads && c.more()) || stamped {
+		number(c, &a.Stamp)
 	}
 }
 

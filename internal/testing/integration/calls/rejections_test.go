@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -35,12 +37,23 @@ type signUps struct {
 	admin    string
 	registry *prometheus.Registry
 	taken    atomic.Bool // all sign-ups are rejected
+	clock    pausedClock
 
 	signUp, leave, exists, invite *group.Operation0[int, int]
 }
 
+// A pausedClock moves on without firing any timer, as it does for a process that was paused. Its wall clock stays with
+// that of package context.
+type pausedClock struct {
+	scheduler.Exec
+	paused atomic.Int64
+}
+
+func (c *pausedClock) Monotonic() int64 { return c.Exec.Monotonic() + c.paused.Load() }
+
 func withSignUps(t *testing.T, rules uint8, test func(s *signUps)) {
 	s := &signUps{registry: prometheus.NewRegistry()}
+	s.clock.Exec = scheduler.System
 	d := group.DefineObject("member", func() *int { return new(int) }).Errors(errAddressTaken).
 		OnDemand(group.OnDemand{Replicas: 1, MaxGroups: 3, MaxLingering: 3})
 	s.signUp = group.Command0(d, "signUp", func(*int) (int, error) {
@@ -62,6 +75,7 @@ func withSignUps(t *testing.T, rules uint8, test func(s *signUps)) {
 		var err error
 		s.Node, err = testbed.OpenWithSmallLog(t.Context(), cfg, deps.Node{
 			Wire: s.network.Wire(0), Gossip: s.network.Gossip(0), Admin: func(h http.Handler) { server.Handler = h },
+			Exec: &s.clock,
 			Host: func(c engine.HostConfig) (*engine.Host, error) { c.Rules = rules; return engine.NewHost(c) },
 		})
 		noErrors(t, err)
@@ -260,4 +274,33 @@ func TestHazard485_ALateAttemptIsNotAppliedAfterItsRejectionIsForgotten(t *testi
 			})
 		})
 	}
+}
+
+// The node reads the attempt before its first tick after the pause.
+func TestHazard485_AnAttemptIsNotAppliedAfterALongPauseOfItsNode(t *testing.T) {
+	t.Parallel()
+	withSignUps(t, feature.Newest, func(s *signUps) {
+		t, ctx, first := s.t, s.t.Context(), new(detainedConn)
+		c := s.connect(func(conn net.Conn) net.Conn {
+			if first.Conn != nil {
+				conn.Close()
+				return conn
+			}
+			first.Conn = conn
+			return first
+		})
+		defer c.Close()
+		failsWith(t, group.ErrNotFound)(s.exists.Call(ctx, c, "late"))
+		first.detains.Store(true)
+		if _, err := s.signUp.Call(ctx, c, "late", group.WithKey("k")); group.OutcomeOf(err) != group.Unknown {
+			t.Fatalf("the call returns %v", err)
+		}
+
+		synctest.Wait()
+		s.clock.paused.Store(int64(rsm.RejectionTime))
+		_, err := first.Conn.Write(*first.kept.Load())
+		noErrors(t, err)
+		time.Sleep(10 * time.Second)
+		failsWith(t, group.ErrNotFound)(s.exists.Call(ctx, s, "late"))
+	})
 }
