@@ -90,7 +90,7 @@ var operationPages = part{
 	notRun: map[string][]string{
 		"only names a command, or leaves something to fill in": {
 			"fleetctl certs", "fleetctl group show", "fleetctl archive rm NAME",
-			"fleetctl sql", "fleetctl export", "fleetctl import", "fleetctl row", "fleetctl index",
+			"fleetctl sql", "fleetctl export", "fleetctl import", "fleetctl row",
 			"fleetctl --addr https://HOST/fleet --token-file secrets/admin.token doctor",
 		},
 		"is a step of .ci/run": {"go run ./cmd/fleetd demo --for 10m"},
