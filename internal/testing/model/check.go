@@ -87,6 +87,9 @@ func (m *model) events(w *world) []event {
 			all = append(all, event{optional: true, happen: func(w *world) {
 				for n := range Name(names) {
 					if m.mayCreate(c, n) && !m.types[n.kind()].Added {
+						if c.Function != nil { // an attempt that it has repeated may have left a group that has ended
+							w.visit(n)
+						}
 						defer w.visit(n)
 					}
 				}
