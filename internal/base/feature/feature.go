@@ -166,6 +166,8 @@ const (
 	FailedTimers Feature = Release8
 	// Effects and streams belong to one object of their name, and follow it through rewinds.
 	Identities Feature = Release8
+	// A history tells a timer that was replaced from one that is retried, and records when effects await their results.
+	RecordedWork Feature = Release8
 	// A command can count its idempotency keys apart from those of other calls.
 	KeyQuotas Feature = Release8
 	// The catalog's leader visits all objects for a new consumer, and the catalog records the progress.

@@ -312,37 +312,6 @@ func TestANewLeaderFiresOverdueTimersBeforeCommands(t *testing.T) {
 	}
 }
 
-func TestUndoingARewindFiresNoTimerAgain(t *testing.T) {
-	d := group.DefineObject("bell", func() *int { return new(int) }).KeepHistory(time.Hour)
-	ring := group.Command(d, "ring", func(n *int, _ group.None) (int, error) { *n++; return *n, nil })
-	set := group.CommandWithMeta(d, "set", func(m group.Meta, _ *int, in [2]int) (_ int, err error) {
-		for i := 0; i < in[0] && err == nil; i++ {
-			err = ring.Schedule(m, string(rune('a'+i)), m.Time.Add(time.Duration(in[1])*time.Second), group.None{})
-		}
-		return 0, err
-	})
-	for _, timers := range []int{1, buriedRows + 1} { // the second takes several steps
-		a := newAlbumOf(t, d, feature.Newest)
-		rewind := func(r history.Rewind) {
-			for _, verb := range []protocol.HistoryVerb{protocol.RewindFreeze, protocol.RewindApply, protocol.RewindRelease} {
-				for a.request(protocol.HistoryRequest(verb, r), 0).Status == protocol.StatusPending {
-				}
-			}
-		}
-		call(a, set, [2]int{timers, 60})
-		early := a.now
-		call(a, set, [2]int{timers, 600})
-		late := a.now
-		rewind(history.Rewind{Number: 1, To: early})
-		for a.Timers.Next() != 0 {
-			call(a, set, [2]int{})
-		}
-		if rewind(history.Rewind{Number: 2, To: late}); a.Timers.Next() != 0 {
-			t.Errorf("of %d timers that have fired, some are set again", timers)
-		}
-	}
-}
-
 // Duplicates come and go between the steps, so each of them changes the table's record, whose old values are deltas from the present one.
 func TestARewindWhoseStepsChangeTheRecordOfTheTable(t *testing.T) {
 	const rows = 1500

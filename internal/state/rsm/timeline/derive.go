@@ -33,6 +33,7 @@ type derivation struct {
 	// Timers lists the timers by the keys of their versions. With AllOthers, the derived timers are those that it does not list.
 	Timers    [][]byte `msgpack:"k,omitempty"`
 	AllOthers bool     `msgpack:"a,omitempty"`
+	Change    uint8    `msgpack:"c,omitempty"` // the first byte of their versions
 }
 
 var derivationsFormat = typedef.NewFormat[[]derivation]()
@@ -73,16 +74,16 @@ func (h *recorder) derive(all []history.Version, ends bool) (carried []history.V
 		case v.Space != history.TimerSpace, decided && !derived:
 			carried = append(carried, v)
 		case decided: // a later version of a derived timer does not count
-		case len(v.Old) > 1 && v.Old[0] == timerChanged:
+		case len(v.Old) > 1 && v.Old[0] == h.usualChange():
 			derivable[string(v.Key)], ofTimers = true, append(ofTimers, v)
-		default: // there was no such timer, or it has fired
+		default: // there was no such timer, or it has run
 			derivable[string(v.Key)], carried = false, append(carried, v)
 		}
 	}
 	if len(ofRows)+len(ofTimers) == 0 {
 		return carried
 	}
-	d := derivation{From: h.rowBytesDone, To: h.rows.Len(), AllOthers: ends}
+	d := derivation{From: h.rowBytesDone, To: h.rows.Len(), AllOthers: ends, Change: h.usualChange()}
 	for key, derived := range derivable {
 		if derived != d.AllOthers {
 			d.Timers = append(d.Timers, []byte(key))
@@ -110,7 +111,7 @@ func (d *derivation) timerVersions(before *timers.Timers) (versions []history.Ve
 	for t := range before.Stored() {
 		_, listed := slices.BinarySearchFunc(d.Timers, binfmt.AppendStrings(nil, t.Operation, t.Key), bytes.Compare)
 		if listed != d.AllOthers {
-			versions = append(versions, timerVersion(t.Operation, t.Key, t))
+			versions = append(versions, timerVersion(d.Change, t.Operation, t.Key, t))
 		}
 	}
 	return sortedByKey(versions)

@@ -82,13 +82,15 @@ func (h *recorder) record(run *protocol.Run, answer int, ends bool) {
 	all := h.Overwritten(h.versions[:0], h.rowsDone, h.at, skips)
 	if run.Timer != nil && run.Err == nil {
 		h.timers[h.timersDone].Old[0] = timerFired
+	} else if run.Timer != nil && len(h.timers) > h.timersDone {
+		h.timers[h.timersDone].Old[0] = timerChanged
 	}
 	all = append(all, h.timers[h.timersDone:]...)
 	data := h.draft.Data()
 	if ends = ends && !h.endDone && !s.Ledger.Dormant(); ends {
 		h.endDone, data = true, nil
 		for t := range s.Timers.Stored() {
-			all = append(all, timerVersion(t.Operation, t.Key, t))
+			all = append(all, timerVersion(h.usualChange(), t.Operation, t.Key, t))
 		}
 	}
 	if (ends || !h.endDone) && !bytes.Equal(h.data, data) {
@@ -121,7 +123,7 @@ func (h *recorder) hasSent(run *protocol.Run) bool {
 
 // TimerChanges implements trial.Recorder.
 func (h *recorder) TimerChanges(operation, key string, old *timers.Timer) (undo func()) {
-	h.timers = append(h.timers, timerVersion(operation, key, old))
+	h.timers = append(h.timers, timerVersion(h.usualChange(), operation, key, old))
 	return func() { h.timers = h.timers[:len(h.timers)-1] }
 }
 
@@ -132,12 +134,21 @@ func (h *recorder) AddFacts(f lifecycle.Facts) lifecycle.Facts {
 
 // The first byte of a version of a timer. The request that sets the timer follows, if there was one.
 const (
-	timerChanged = iota
-	timerFired
+	timerChanged  = iota // it is retried or put off. Before feature.RecordedWork, it may also have been replaced
+	timerFired           // its command has succeeded
+	timerReplaced        // a command or a rewind has set or canceled the timer of this key
 )
 
-func timerVersion(operation, key string, old *timers.Timer) history.Version {
-	v := history.Version{Space: history.TimerSpace, Key: binfmt.AppendStrings(nil, operation, key), Old: []byte{timerChanged}}
+// usualChange returns the first byte of a version that the timer's own command has not caused.
+func (h *recorder) usualChange() byte {
+	if h.draft.Has(feature.RecordedWork) {
+		return timerReplaced
+	}
+	return timerChanged
+}
+
+func timerVersion(change byte, operation, key string, old *timers.Timer) history.Version {
+	v := history.Version{Space: history.TimerSpace, Key: binfmt.AppendStrings(nil, operation, key), Old: []byte{change}}
 	if old != nil {
 		v.Old = logentry.AppendPeriod(logentry.AppendTimer(v.Old, old), old)
 	}

@@ -148,14 +148,22 @@ func rewoundTimer(past *history.Past, w history.Written, present *timers.Timer, 
 	case old == nil:
 		return nil, false
 	}
-	// held says that the key has want, maybe put off or changed. After a cancel, it has another timer, whose firing does not count.
-	want, held, justFired := old, true, false
+	// held says that the key has want, maybe retried or put off. After a cancel or a replacement, it has another timer,
+	// whose firing does not count, until a rewind brings back one of the forms in which it was held.
+	want, held, justFired, justReplaced := old, true, false, false
+	forms := make(map[int64]*timers.Timer) // by their times
 	for v := range past.Versions(history.TimerSpace, w.Key) {
 		t := timerIn(v)
 		if justFired {
 			want = t
 		}
-		held = t != nil && (held || sameTimer(t, want))
+		if justReplaced {
+			held = t != nil && sameTimer(t, forms[t.At])
+		}
+		if held = t != nil && (held || sameTimer(t, want)); held {
+			forms[t.At] = t
+		}
+		justReplaced = len(v) > 0 && v[0] == timerReplaced
 		if justFired = held && v[0] == timerFired; justFired {
 			if fired = true; again || old.Every != 0 {
 				break

@@ -113,7 +113,7 @@ func (r *runner) resolve(w *interrupted, o *object, began int64, what string) (b
 	}
 	switch {
 	case after:
-		o.add(then, "a rewind", span{began, r.now()}, r.skew())
+		o.add(then, byRewind, span{began, r.now()}, r.skew())
 		if !before {
 			r.Counts["objects that are rewound after "+what]++
 		}

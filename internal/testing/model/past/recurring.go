@@ -65,14 +65,21 @@ func hasRung(versions []*version) bool {
 	return slices.ContainsFunc(versions, func(v *version) bool { return v.rang })
 }
 
-// recurringFired reports whether the timer of the first version has fired in the later ones. That is open if it was replaced or canceled before one fired.
+// recurringFired reports whether the timer of the first version has fired in the later ones. That is open if a rewind
+// has brought it back or moved it, since it may then have another time. The firing of another timer never counts.
 func recurringFired(since []*version) (surely, perhaps bool) {
 	old := since[0].recurring
 	if old.id == 0 {
 		return false, false
 	}
-	i := slices.IndexFunc(since[1:], func(v *version) bool { return v.rang || v.recurring.id != old.id })
-	return i >= 0 && since[i+1].rang, hasRung(since[1:])
+	perhaps = slices.ContainsFunc(since[1:], func(v *version) bool { return v.fired == old.id })
+	for i, v := range since[1:] {
+		moved := v.cause == byRewind && v.recurring != since[i].recurring
+		if v.rang || moved || v.recurring.id != old.id {
+			return v.rang, perhaps
+		}
+	}
+	return false, false
 }
 
 // rewoundRecurring is the part of rewound for the recurring timer. One that has fired goes on with its old schedule, unless it is to fire again.

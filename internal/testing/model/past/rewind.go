@@ -253,7 +253,7 @@ func (r *runner) rewound(w *rewinding, canceled bool) {
 		}
 		r.countRewound(w, o, then, canceled)
 		mayBeNew := o.last().blank() && then.blank() // it can be created once all others are frozen
-		at := o.add(then, "a rewind", real, 0)
+		at := o.add(then, byRewind, real, 0)
 		if o.last().timed = (span{r.rewinds.undo + 1, r.rewinds.undo + 1}); mayBeNew {
 			o.last().timed.from = min(r.rewinds.undo+1, r.onClocks(real).from)
 		}

@@ -139,6 +139,9 @@ func (c contents) picture() picture {
 // A span is the true time in which something has happened, in ns since 1970.
 type span struct{ from, to int64 }
 
+// byRewind is the cause of the versions that rewinds make.
+const byRewind = "a rewind"
+
 // A version is what an object has had from some moment on.
 type version struct {
 	contents
