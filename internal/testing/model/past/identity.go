@@ -38,7 +38,9 @@ func (r *runner) logBeforeRewind(o *object) []entry {
 	log, stored := slices.Clip(o.last().log), r.storedEntries(o)
 	present := r.present(o).Log // it has all that has come after the rewind and before the scan
 	for _, e := range stored {
-		if r.ops[e.ID].place == nil && !slices.Contains(present, e) {
+		seen := func(v *version) bool { return slices.Contains(v.log, e) }
+		ringsAgain := r.ops[e.ID].Rings && !slices.ContainsFunc(o.versions, seen)
+		if (r.ops[e.ID].place == nil || ringsAgain) && !slices.Contains(present, e) {
 			log = append(log, e)
 		}
 	}
