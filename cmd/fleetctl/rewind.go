@@ -139,6 +139,16 @@ func (a *app) printRewindPlan(o view.RewindOptions, p view.RewindPlan, names col
 	list("Objects that have ended since then, and will be revived", p.Revived, revived)
 	list("Warning: groups that have exchanged messages or transactions with these objects since then, and are not rewound", p.OutsideCount, p.Outside)
 	list("Warning: messages that were in flight then, whose effect is undone and which are not sent again", p.InFlight, nil)
+	list("Warning: objects that then awaited the result of an effect, which has finished or was canceled since",
+		p.UndoneResults, p.WithUndoneResults)
+	if p.UndoneResults > 0 {
+		a.say(nil, "These effects will not run again. Rewind to an earlier or later time, or restart the work afterward.")
+	}
+	list("Warning: objects whose pending effects will still run, but whose results will be dropped",
+		p.DroppedResults, p.WithDroppedResults)
+	if p.DroppedResults > 0 {
+		a.say(nil, "Let these effects finish first, or cancel them. fleetctl effect ls lists them.")
+	}
 	list("Warning: objects whose history may be too small to undo this rewind, so make a backup first", p.Lasting, nil)
 	list("Problems", p.ProblemCount, p.Problems)
 	a.say(nil, "Effects, messages, idempotency keys and streams do not go back.")

@@ -84,6 +84,9 @@ type RewindPlan struct {
 	// Outside are groups that are not selected, and have exchanged messages or transactions with the objects since then.
 	Outside      []string `json:"outside"`
 	OutsideCount int      `json:"outside_count"`
+	// These name the objects that UndoneResults and DroppedResults count, also if Objects has no room for them.
+	WithUndoneResults  []string `json:"with_undone_results,omitempty"`
+	WithDroppedResults []string `json:"with_dropped_results,omitempty"`
 }
 
 // RewindCounts counts what a rewind changes.
@@ -100,6 +103,12 @@ type RewindCounts struct {
 	Lasting int `json:"lasting"`
 	// InFlight counts messages that were sent before the time and have arrived since. The rewind undoes their effect, and they are not sent again.
 	InFlight int `json:"in_flight"`
+	// UndoneResults counts objects that then awaited the result of an effect which has finished or was canceled since.
+	// The effect does not run again, so they may wait forever.
+	UndoneResults int `json:"undone_results,omitempty"`
+	// DroppedResults counts objects that are emptied or replaced while they have pending effects. These effects still
+	// run, but their results are dropped.
+	DroppedResults int `json:"dropped_results,omitempty"`
 }
 
 // ObjectRewind is what a rewind would do to one object.

@@ -247,6 +247,9 @@ func (a *answering) plan(object string, p *Plan) error {
 			p.Emptied = 1
 		}
 	}
+	if err := a.planEffects(to, p); err != nil {
+		return err
+	}
 	peers := make(map[string]bool)
 	for c := range a.Changes(a.Rows, to+1, history.Position{}) {
 		if c.Sent != 0 && c.Sent <= to {
@@ -256,6 +259,23 @@ func (a *answering) plan(object string, p *Plan) error {
 			if !peers[name] && len(peers) < plannedPeers {
 				peers[name], p.Peers = true, append(p.Peers, name)
 			}
+		}
+		if err := a.step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// planEffects notes the results of effects that the object will never get.
+func (a *answering) planEffects(to int64, p *Plan) error {
+	if a.DetachesEffects(to) {
+		p.DroppedResults = 1
+	}
+	for finished := range a.FinishedEffects(to) {
+		if finished {
+			p.UndoneResults = 1
+			break
 		}
 		if err := a.step(); err != nil {
 			return err

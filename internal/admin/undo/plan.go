@@ -123,6 +123,8 @@ func (u *Undoer) plan(ctx context.Context, c *router.Complete, r *catalog.Rewind
 		err = u.checkKeys(ctx, keys, nil, problem)
 	}
 	slices.SortFunc(plan.Objects, func(a, b view.ObjectRewind) int { return cmp.Compare(a.Name, b.Name) })
+	slices.Sort(plan.WithUndoneResults)
+	slices.Sort(plan.WithDroppedResults)
 	names := slices.Sorted(maps.Keys(outside))
 	plan.Outside, plan.OutsideCount = append([]string{}, names[:min(len(names), listed)]...), len(names)
 	return plan, err
@@ -138,4 +140,12 @@ func add(plan *view.RewindPlan, o view.ObjectRewind) {
 	plan.States, plan.Inserted, plan.Updated, plan.Deleted = plan.States+o.States, plan.Inserted+o.Inserted, plan.Updated+o.Updated, plan.Deleted+o.Deleted
 	plan.Timers, plan.Fired, plan.Emptied, plan.Revived = plan.Timers+o.Timers, plan.Fired+o.Fired, plan.Emptied+o.Emptied, plan.Revived+o.Revived
 	plan.InFlight, plan.Lasting = plan.InFlight+o.InFlight, plan.Lasting+o.Lasting
+	plan.UndoneResults += o.UndoneResults
+	if o.UndoneResults > 0 && len(plan.WithUndoneResults) < listed {
+		plan.WithUndoneResults = append(plan.WithUndoneResults, o.Name)
+	}
+	plan.DroppedResults += o.DroppedResults
+	if o.DroppedResults > 0 && len(plan.WithDroppedResults) < listed {
+		plan.WithDroppedResults = append(plan.WithDroppedResults, o.Name)
+	}
 }

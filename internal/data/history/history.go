@@ -46,9 +46,10 @@ const (
 	gapSpace    = "\x01g" // space → the time of its last change that has no versions
 
 	// These name versions of what is not in a space.
-	StateSpace = "\x01s"
-	TimerSpace = "\x01t"
-	sizeSpace  = "\x01z" // under the name of a space, its number of rows and their bytes
+	StateSpace  = "\x01s"
+	EffectSpace = "\x01e"
+	TimerSpace  = "\x01t"
+	sizeSpace   = "\x01z" // under the name of a space, its number of rows and their bytes
 )
 
 var recordKey = []byte{1} // its format

@@ -26,6 +26,8 @@ var (
 		"Timers that have used up their retries and wait for an operator, in the objects that this node leads.", "type")
 	timersLost = describe("raftfleet_timers_lost_total",
 		"Failed timers that objects led by this node have lost. The cause is limit, remove_after or upgrade.", "cause")
+	resultsDropped = describe("raftfleet_effect_results_dropped_total",
+		"Results of effects on this node that were dropped because their object had ended or was rewound.")
 	messagesFailed = describe("raftfleet_messages_failed_total",
 		"Messages and replies whose command returned an error that no sender receives, in groups led by this node.")
 )
@@ -58,6 +60,7 @@ func collectFailedTimers(reports *engine.Reports, types []group.Type, to chan<- 
 func collectPending(reports *engine.Reports, runner *effects.Runner, to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(timerFailures, prometheus.CounterValue, float64(reports.FailedTimers()))
 	to <- prometheus.MustNewConstMetric(messagesFailed, prometheus.CounterValue, float64(reports.FailedMessages()))
+	to <- prometheus.MustNewConstMetric(resultsDropped, prometheus.CounterValue, float64(reports.DroppedResults()))
 	for _, b := range runner.Backlogs() {
 		add := func(d *prometheus.Desc, kind prometheus.ValueType, v float64) {
 			if m, err := prometheus.NewConstMetric(d, kind, v, b.Action.Type, b.Action.Name); err == nil { // a name may not be UTF-8

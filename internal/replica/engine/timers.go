@@ -56,6 +56,9 @@ func (h *Reports) FailedTimers() int64 { return h.troubles.FailedTimers() }
 // FailedMessages returns how many messages and replies have failed unnoticed in groups that were led here.
 func (h *Reports) FailedMessages() int64 { return h.troubles.FailedMessages() }
 
+// DroppedResults returns how many results of effects have found their objects gone, in groups that were led here.
+func (h *Reports) DroppedResults() int64 { return h.troubles.DroppedResults() }
+
 // Timers returns a page of the timers of a group that is led here, with all that was committed before the call. It waits for no transaction.
 func (h *Calls) Timers(ctx context.Context, g ident.GroupID, which applier.TimerQuery) (page applier.TimerPage, err error) {
 	index, err := h.Committed(ctx, g)

@@ -85,10 +85,12 @@ func TestUndoingARewindRestoresTheTimersThatItHasReplaced(t *testing.T) {
 		due := a.Timers.Next()
 		a.rewind(early)
 		a.awaitRings(c.timers)
-		if a.rewind(late); a.Timers.Len() != c.timers || a.Timers.Next() != due {
+		a.rewind(late)
+		if a.Timers.Len() != c.timers || a.Timers.Next() != due {
 			t.Errorf("%s: %d timers are pending, the first at %d, want %d", name, a.Timers.Len(), a.Timers.Next(), due)
 		}
-		if a.rewind(early); a.Timers.Len() > 0 && a.Timers.Next() < due {
+		a.rewind(early)
+		if a.Timers.Len() > 0 && a.Timers.Next() < due {
 			t.Errorf("%s: a timer that has fired is set again", name)
 		}
 	}
@@ -108,7 +110,8 @@ func TestARewindKnowsThatATimerHasFiredAfterARetry(t *testing.T) {
 			a.failure = nil
 			a.awaitRings(1)
 			rings := a.rings
-			if a.rewind(first); a.Timers.Len() > 0 || a.rings > rings {
+			a.rewind(first)
+			if a.Timers.Len() > 0 || a.rings > rings {
 				t.Errorf("version %d, after %q: the timer is set again", rules, failure)
 			}
 		}

@@ -16,6 +16,24 @@ var identityMutants = []Mutant{
 	},
 	foundInThePast("timer-has-fired-if-its-replacement-has", 342, "internal/state/rsm/timeline/rewind.go",
 		"if justReplaced {", "if justReplaced && false {", "timers"),
+	{
+		Name: "dry-run-misses-a-finished-effect", Hazard: 482, File: "internal/state/rsm/trial/outbox.go", Level: ByTest,
+		Old: "effects.Remove(old)\n\t\tt.noteEffect(old, false)", New: "effects.Remove(old)",
+		Why:      "the model does not read these warnings",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestADryRunWarnsOfResultsThatItUndoes$",
+	},
+	{
+		Name: "dry-run-misses-a-detached-effect", Hazard: 482, File: "internal/admin/scan/history.go", Level: ByTest,
+		Old: "p.DroppedResults = 1", New: "p.DroppedResults = 0",
+		Why:      "the model does not read these warnings",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestAResultThatARewindDropsIsReported$",
+	},
+	{
+		Name: "result-is-dropped-in-silence", Hazard: 482, File: "internal/replica/engine/applier/effects.go", Level: ByTest,
+		Old: "if dropped {", New: "if dropped && false {",
+		Why:      "the model does not read this counter",
+		CaughtBy: "./internal/testing/integration/calls -run ^TestAResultThatARewindDropsIsReported$",
+	},
 	foundInThePast("streams-stay-with-the-name", 482, "internal/data/tables/succession.go",
 		"left != r.Left {", "left != r.Left && false {", "rewinds"),
 }

@@ -88,7 +88,25 @@ func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
 	case failure != nil:
 		return fmt.Errorf("%v: %w", err, failure)
 	}
+	ld.noteDroppedResult(e)
 	return nil
+}
+
+// noteDroppedResult logs and counts the result of an effect whose object is gone. It is called once the result has been
+// proposed. An object that takes a result removes the effect.
+func (ld *actor) noteDroppedResult(e *timers.Effect) {
+	dropped := false
+	_ = ld.a.Read(func(s *rsm.State) error { // a replica that is stuck or has failed is reported as that
+		pending := s.Effects.Get(e.Number)
+		dropped = pending != nil && !s.Effects.IsAttached(pending)
+		return nil
+	})
+	if dropped {
+		ld.a.node.Troubles.ResultDropped()
+		// The log has no limit here, because an operator needs the name of each object.
+		ld.a.node.Log.Warn("the result of an effect is dropped, because its object has ended or was rewound",
+			"group", ld.Names().Group, "effect", e.Action, "key", e.Key, "id", e.ID())
+	}
 }
 
 // While a leader hands over its group, it proposes the result of an effect again so often, with such pauses.

@@ -5,3 +5,9 @@ func (t *Table) MessageFailed() { t.failedMessages.Add(1) }
 
 // FailedMessages returns that count.
 func (t *Table) FailedMessages() int64 { return t.failedMessages.Load() }
+
+// ResultDropped counts the result of an effect whose object is gone.
+func (t *Table) ResultDropped() { t.droppedResults.Add(1) }
+
+// DroppedResults returns that count.
+func (t *Table) DroppedResults() int64 { return t.droppedResults.Load() }

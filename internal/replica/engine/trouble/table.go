@@ -54,6 +54,7 @@ type Table struct {
 	lostTimers   [LossCauses]atomic.Int64
 
 	failedMessages atomic.Int64
+	droppedResults atomic.Int64
 
 	beyondLimit []BeyondLimit // the newest last
 

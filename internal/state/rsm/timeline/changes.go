@@ -30,6 +30,7 @@ type History struct {
 
 	data    []byte
 	timers  map[string]*timers.Timer // by the keys of their versions
+	effects timers.Effects
 	typ     group.Type
 	schema  *tables.Schema
 	misfit  *tables.Misfit
@@ -59,6 +60,7 @@ func (s Reader) Pinned(at int64, members Members) (*History, error) {
 	}
 	h.IsCopy, h.Stamp, h.Life = s.Ledger.IsCopy(s.Name), globalindex.Stamp{Group: s.Group, Index: s.Index + 1}, globalindex.LifeOf(s.Ledger.Life())
 	_, h.misfit = s.Object.KeyStatus()
+	h.effects = s.Effects.Clone()
 	for t := range s.Timers.Stored() {
 		h.timers[string(binfmt.AppendStrings(nil, t.Operation, t.Key))] = t
 	}

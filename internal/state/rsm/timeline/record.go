@@ -40,12 +40,14 @@ type recorder struct {
 	unknown bool // it is a part of a transaction whose time it cannot have
 
 	timers      []history.Version // of the whole evaluation
+	effects     []history.Version // likewise
 	derivations []derivation      // likewise
 	versions    []history.Version // memory for those of a result
 
 	// These say how far the trial is recorded.
 	rowsDone, timersDone int
 	rowBytesDone         int
+	effectsDone          int
 	data                 []byte
 	endDone              bool
 }
@@ -56,7 +58,7 @@ func (h *recorder) Omit() { h.nextResult() }
 // nextResult prepares the recorder for it. What has changed so far is not recorded again.
 func (h *recorder) nextResult() {
 	h.rowsDone, h.timersDone, h.data = h.rows.Count(), len(h.timers), h.draft.LastingData()
-	h.rowBytesDone = h.rows.Len()
+	h.rowBytesDone, h.effectsDone = h.rows.Len(), len(h.effects)
 	h.at, h.label, h.orders, h.sends, h.unknown = max(h.draft.Now, h.Floor), history.Label{}, false, false, false
 }
 
@@ -92,7 +94,13 @@ func (h *recorder) record(run *protocol.Run, answer int, ends bool) {
 		for t := range s.Timers.Stored() {
 			all = append(all, timerVersion(h.usualChange(), t.Operation, t.Key, t))
 		}
+		for _, e := range s.Effects.Ordered() {
+			if s.Effects.IsAttached(e) {
+				h.EffectChanges(e, false)
+			}
+		}
 	}
+	all = append(all, h.effects[h.effectsDone:]...)
 	if (ends || !h.endDone) && !bytes.Equal(h.data, data) {
 		all = append(all, history.Version{Space: history.StateSpace, Old: h.data, New: data})
 	}

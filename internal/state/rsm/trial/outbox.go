@@ -92,6 +92,13 @@ func (t *Trial) CancelTimer(operation, key string) {
 	}
 }
 
+// noteEffect is called when the object begins or ceases to await an effect, which may be nil.
+func (t *Trial) noteEffect(e *timers.Effect, awaited bool) {
+	if t.Recorder != nil && e != nil {
+		t.undo = append(t.undo, t.Recorder.EffectChanges(e, awaited))
+	}
+}
+
 func (t *Trial) Do(action, key string, arg []byte) error {
 	effects := t.State.Effects
 	last := effects.Last
@@ -101,6 +108,8 @@ func (t *Trial) Do(action, key string, arg []byte) error {
 		t.noRoom = group.ErrTooManyPending
 		return err
 	}
+	t.noteEffect(old, false)
+	t.noteEffect(added, true)
 	t.requests.Do(action, key, arg)
 	t.undo = append(t.undo, func() {
 		if effects.Remove(added); old != nil {
@@ -116,6 +125,7 @@ func (t *Trial) CancelEffect(action, key string) {
 	effects := t.State.Effects
 	if old := effects.Find(action, key); old != nil {
 		effects.Remove(old)
+		t.noteEffect(old, false)
 		t.requests.CancelEffect(action, key)
 		t.undo = append(t.undo, func() { _, _ = effects.Add(old) })
 	}
@@ -126,6 +136,11 @@ func (t *Trial) Become(object uint64) {
 	effects := t.State.Effects
 	before := effects.Clone()
 	effects.Become(object, globalindex.Reserved)
+	for _, e := range before.Ordered() {
+		if awaited := e.Object == object; awaited != before.IsAttached(e) {
+			t.noteEffect(e, awaited)
+		}
+	}
 	t.requests.Become(object)
 	t.undo = append(t.undo, func() { *effects = before })
 }

@@ -89,6 +89,8 @@ type Recorder interface {
 	stage.Timeline
 	// TimerChanges is called before a timer changes. old may be nil.
 	TimerChanges(operation, key string, old *timers.Timer) (undo func())
+	// EffectChanges is called when the object begins to await the result of an effect, or stops because of a command.
+	EffectChanges(e *timers.Effect, awaited bool) (undo func())
 	// Record adds what has changed since the last result. answer is the size of the result's answer.
 	Record(run protocol.Run, answer int)
 	// RecordUnused adds that the entry ends the object for lack of use.

@@ -86,10 +86,12 @@ func (s *subscriptions) useUpTries() {
 }
 
 // metric returns the sum over all nodes and labels.
-func (s *subscriptions) metric(name string) (sum int) {
-	for _, r := range s.registries {
+func (s *subscriptions) metric(name string) int { return sumOfMetric(s.t, s.registries, name) }
+
+func sumOfMetric(t *testing.T, registries []*prometheus.Registry, name string) (sum int) {
+	for _, r := range registries {
 		families, err := r.Gather()
-		noErrors(s.t, err)
+		noErrors(t, err)
 		for _, f := range families {
 			for _, m := range f.Metric {
 				if f.GetName() == name {

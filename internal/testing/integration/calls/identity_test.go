@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -20,8 +22,9 @@ import (
 // wait until settle.
 type checkout struct {
 	*testing.T
-	fleet *fleettest.Fleet
-	node  *fleet.Node
+	fleet      *fleettest.Fleet
+	node       *fleet.Node
+	registries []*prometheus.Registry
 
 	order *group.Operation[[]string, string, group.None]
 	end   *group.Operation0[[]string, group.None]
@@ -63,7 +66,12 @@ func withCheckout(t *testing.T, test func(*checkout)) {
 			return group.None{}, nil
 		})
 		c.show = group.Query0(d, "show", func(notes *[]string) ([]string, error) { return *notes, nil })
-		c.fleet = fleettest.Start(t, 3, d)
+		configs := make([]fleet.Config, 3)
+		for i := range configs {
+			c.registries = append(c.registries, prometheus.NewRegistry())
+			configs[i] = fleet.Config{Types: []group.Type{d}, Registerer: c.registries[i]}
+		}
+		c.fleet = fleettest.StartWith(t, configs...)
 		c.node = c.fleet.Node(0)
 		test(c)
 	})
