@@ -42,11 +42,16 @@ var (
 		}
 		return none, err
 	})
-	ringBoard = group.Command0(boards, "ring", func(b *board) (int, error) { b.Rings++; return b.Rings, nil })
-	_         = group.Command0WithMeta(boards, "wind", func(m group.Meta, _ *board) (int, error) {
-		return 0, ringBoard.Schedule(m, "bell", m.Time.Add(time.Hour))
+	ringBoard = group.Command0(boards, "ring", func(b *board) (int, error) {
+		if b.Puts == 1 { // so that the next notice decides when a timer fires
+			return 0, errors.New("the board has only one notice")
+		}
+		b.Rings++
+		return b.Rings, nil
 	})
-	_         = group.Command0WithMeta(boards, "hurry", func(m group.Meta, _ *board) (int, error) { return 0, ringBoard.Schedule(m, "bell", m.Time) })
+	_ = group.Command0WithMeta(boards, "wind", func(m group.Meta, _ *board) (int, error) {
+		return 0, ringBoard.Schedule(m, "bell", m.Time)
+	})
 	_         = group.CommandWithMeta(boards, "tell", func(m group.Meta, b *board, to string) (int, error) { b.Puts++; return 0, ringBoard.Send(m, to) })
 	_         = group.Command0WithMeta(boards, "close", func(m group.Meta, _ *board) (int, error) { group.End(m); return 0, nil })
 	boardPuts = group.Query0(boards, "puts", func(b *board) (int, error) { return b.Puts, nil })
@@ -208,9 +213,8 @@ func TestARewindIsShownConfirmedAndUndone(t *testing.T) {
 	f.pin("b/1", notice{1, "good", 0})
 	f.ok("call", "b/1", "wind")
 	good := f.settled()
-	f.ok("call", "b/1", "hurry")
-	f.until(func() bool { return f.ok("query", "b/1", "rings") == "1\n" })
 	f.pin("b/1", notice{1, "bad", 0})
+	f.until(func() bool { return f.ok("query", "b/1", "rings") == "1\n" })
 	f.pin("b/new", notice{1, "n", 0})
 	f.ok("call", "b/ends", "close")
 	f.ok("call", "b/1", "tell", `"elsewhere"`)

@@ -309,7 +309,8 @@ func TestHazard342_ARewindUndoesWhatAMistakeDidToTimers(t *testing.T) {
 			steps []step // 3 s apart. The rewind goes back to after the first
 			want  int
 		}{
-			{"recurring", []step{{1, 4 * time.Second, 20 * time.Second}, {1000, time.Second, time.Second}}, 1},
+			{"recurring", []step{{1, 2 * time.Second, 20 * time.Second}, {1000, time.Second, time.Second}}, 1},
+			{"replaced in time", []step{{1, 4 * time.Second, 20 * time.Second}, {1000, time.Second, time.Second}}, 2},
 			{"set again", []step{{1, 2 * time.Second, 0}, {1000, 15 * time.Second, 0}}, 0},
 			{"canceled", []step{{1, 20 * time.Second, 0}, {}, {1000, time.Second, 0}}, 1},
 		} {
