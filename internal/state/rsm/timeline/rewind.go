@@ -138,6 +138,15 @@ func sameTimer(a, b *timers.Timer) bool {
 	return sameTimes && a.Failed() == b.Failed() && bytes.Equal(a.Command, b.Command)
 }
 
+// isRetryOf reports whether t is what an operator's retry makes of a failing timer, which may be nil. Such a retry has
+// no version, so it hides the timer that a rewind has brought back just before.
+func isRetryOf(t, failing *timers.Timer) bool {
+	if failing == nil || t.Failure != nil || t.At < failing.Failure.Since || t.At > failing.At {
+		return false
+	}
+	return t.Every == failing.Every && t.Phase == failing.Phase && bytes.Equal(t.Command, failing.Command)
+}
+
 // rewoundTimer returns the timer that a key has after a rewind, or nil, and whether its old one has fired since. Unless it may fire again, the key then
 // gets what that firing has left: nothing, or the next one of a timer that sets itself again. A recurring one keeps its old schedule and argument.
 func rewoundTimer(past *history.Past, w history.Written, present *timers.Timer, again bool, now int64) (want *timers.Timer, fired bool) {
@@ -152,16 +161,20 @@ func rewoundTimer(past *history.Past, w history.Written, present *timers.Timer, 
 	// whose firing does not count, until a rewind brings back one of the forms in which it was held.
 	want, held, justFired, justReplaced := old, true, false, false
 	forms := make(map[int64]*timers.Timer) // by their times
+	var failing *timers.Timer              // the last of them that has a failure
 	for v := range past.Versions(history.TimerSpace, w.Key) {
 		t := timerIn(v)
 		if justFired {
 			want = t
 		}
 		if justReplaced {
-			held = t != nil && sameTimer(t, forms[t.At])
+			held = t != nil && (sameTimer(t, forms[t.At]) || isRetryOf(t, failing))
 		}
 		if held = t != nil && (held || sameTimer(t, want)); held {
 			forms[t.At] = t
+		}
+		if held && t.Failure != nil {
+			failing = t
 		}
 		justReplaced = len(v) > 0 && v[0] == timerReplaced
 		if justFired = held && v[0] == timerFired; justFired {
