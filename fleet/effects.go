@@ -48,7 +48,7 @@ func (n *Node) changeEffects(ctx context.Context, verb string, c effects.Change)
 		err = n.checkAllAnswered(ctx, view.EffectFilter(c.Filter), changed)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("fleet: %s effects: %w", verb, err)
+		return changed, fmt.Errorf("fleet: %s effects: %w", verb, err)
 	}
 	return changed, nil
 }
