@@ -40,6 +40,7 @@ var mayUseIncomplete = map[string]string{
 	"control PlanCatalogRecovery": "it describes a copy that cannot catch up",
 	"control awaitIndexed":        "it looks for the groups that this node has just restored",
 	"control alreadyGone":         "it is about one GroupID, and asks MayExist",
+	"control scan":                "it only asks the groups that it finds to forget their rejections",
 	"indexes addLayout":           "it only counts objects, to show the progress",
 	"indexes visitLoaded":         "a group that is adopted later gets a new layout",
 	"consumers follow":            "a group that is adopted later starts the visits of its type again",
@@ -49,6 +50,8 @@ var mayUseIncomplete = map[string]string{
 	"diagnostics inDoubt":         "a diagnosis must work during a recovery, which it reports as groups_unknown",
 	"diagnostics find":            "the same",
 	"diagnostics fleetProblems":   "the same",
+
+	"diagnostics lacksRoomToLinger": "it is part of fleetProblems",
 }
 
 // A copy of the catalog can lack groups, so a listing or a "not found" from it would be wrong.
