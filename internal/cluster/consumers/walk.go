@@ -20,7 +20,7 @@ import (
 
 const (
 	// objectsPerSecond limits the visits of the whole fleet. Each may load all replicas of its object.
-	objectsPerSecond = 600
+	objectsPerSecond = 550
 	// A step visits stepObjects, parallelVisits of them at a time, and then records its progress.
 	stepObjects, parallelVisits = 300, 32
 	// maxMissed is how many objects a visit can leave behind for later. Its record must fit into a setting.
