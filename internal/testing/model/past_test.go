@@ -45,6 +45,9 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	for seed := uint64(1); reached["nodes that are deployed late"] == 0 && seed <= 20; seed++ { // a rare draw, likewise
 		try(pastCase{past.Rollbacks, seed})
 	}
+	for seed := uint64(1); reached["rewinds across segments and a migration"] == 0 && seed <= 20; seed++ { // likewise
+		try(pastCase{past.Segments, seed})
+	}
 	for _, what := range []string{
 		"answers", "refusals", "scans", "timers", "imports", "ends", "a restore", "recoveries", "the loss of the fleet",
 		"rewinds of many rows", "commands that a rewind has held up", "refusals for a unique index",
