@@ -35,7 +35,7 @@ func TestTheConsoleUnderAPathPrefix(t *testing.T) {
 	p.run(`document.querySelector('dialog .yes').click()`)
 	p.await("the drain", `!document.querySelector('dialog') && document.querySelector('h1').innerText.includes('draining')`)
 
-	p.run(`location.href = '/two/'`)
+	p.do(chromedp.Navigate(proxy.URL + "/two/"))
 	p.await("that the token is not sent to another fleet", `location.pathname === '/two/' && document.querySelector('#login input')`)
 	p.check()
 }
