@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
@@ -69,10 +71,7 @@ func TestGlobalIndexesAndLinksToRows(t *testing.T) {
 		p.await("the form", `document.forms['find-key']`)
 		p.run(fmt.Sprintf("{ const form = document.forms['find-key']; form.key.value = %q; form.requestSubmit() }", key))
 	}
-	reload := func() {
-		p.run(`window.stale = true; location.reload()`)
-		p.await("a new page", `!window.stale`)
-	}
+	reload := func() { p.do(chromedp.Reload()) }
 	const groups, rows = "tbody .name[href*=group]", "[aria-label=Rows] tbody td:first-child a"
 
 	shows(groups, "chess", "tennis")
