@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"context"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,10 @@ type waiter struct {
 	err    error
 	done   func([]byte, error)
 
+	// A second answer is a bug in the code that answers. If it stayed in the waiter, the next call would take it for
+	// its own. So it is dropped and reported, unless the waiter already serves that call.
+	answered atomic.Bool
+
 	// Starting and stopping a timer for each command would take as long as sending it to the event loop. So the timer goes on
 	// when an answer has arrived. When it fires, expire looks whether there is another deadline by now.
 	deadline atomic.Int64 // since epoch, 0 if there is none
@@ -30,11 +35,15 @@ type waiter struct {
 
 var epoch = time.Now()
 
-func newWaiter() *waiter {
+func newWaiter(answeredTwice func()) *waiter {
 	w := &waiter{ready: make(chan bool, 2)}
 	w.timer = time.AfterFunc(time.Hour, w.expire)
 	w.timer.Stop()
 	w.done = func(result []byte, err error) {
+		if w.answered.Swap(true) {
+			answeredTwice()
+			return
+		}
 		w.result, w.err = result, err
 		w.ready <- true
 	}
@@ -43,9 +52,18 @@ func newWaiter() *waiter {
 
 func (r *Router) takeWaiter() *waiter {
 	if w, ok := r.waiters.Get().(*waiter); ok {
+		w.answered.Store(false)
 		return w
 	}
-	return newWaiter()
+	return newWaiter(r.reportSecondAnswer)
+}
+
+func (r *Router) reportSecondAnswer() {
+	const problem = "internal error: a call was answered twice"
+	if !scheduler.OnSystem(r.Exec) {
+		panic(problem)
+	}
+	r.Log.Error(problem+"; please report this", "stack", string(debug.Stack()))
 }
 
 // wait returns nil when the answer has arrived, or an error when ctx has ended. The deadline counts only if ctx has
@@ -142,9 +160,10 @@ func (w *waiter) expire() {
 	}
 }
 
-// putWaiter returns a waiter to the pool, after its answer was read.
+// putWaiter returns a waiter to the pool, after its answer was read. The simulator uses each waiter once, so that it
+// notices every second answer.
 func (r *Router) putWaiter(w *waiter) {
-	if w.spent {
+	if w.spent || !scheduler.OnSystem(r.Exec) {
 		return
 	}
 	w.result, w.err = nil, nil

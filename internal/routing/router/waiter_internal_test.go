@@ -3,6 +3,8 @@ package router
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,7 +35,7 @@ func TestWaiterEnds(t *testing.T) {
 			{"under a context that has ended", ended, answer, time.Second, context.Canceled},
 			{"never under a context that ends", limited, never, 0, context.DeadlineExceeded},
 		} {
-			w := newWaiter()
+			w := newWaiter(func() { t.Error("a second answer") })
 			time.AfterFunc(c.after, func() { c.act(w) })
 			if err := w.wait(c.ctx, scheduler.System, time.Now().Add(2*time.Second)); !errors.Is(err, c.want) {
 				t.Errorf("%s: %v", c.what, err)
@@ -49,12 +51,13 @@ func TestWaiterEnds(t *testing.T) {
 // The timer goes on after an answer. It must neither end a later call too early nor let one wait too long.
 func TestWaiterIsUsedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWaiter()
+		w := newWaiter(func() { t.Error("a second answer") })
 		for i, c := range []struct{ limit, answer time.Duration }{
 			{2 * time.Second, 1900 * time.Millisecond}, {2 * time.Second, 1900 * time.Millisecond}, {time.Hour, 59 * time.Minute}, {time.Hour, 0},
 			{time.Second, 900 * time.Millisecond}, {time.Second, time.Minute},
 		} {
 			began := time.Now()
+			w.answered.Store(false)
 			time.AfterFunc(c.answer, func() { w.done(nil, nil) })
 			err := w.wait(context.Background(), scheduler.System, began.Add(c.limit))
 			if took := time.Since(began); took != min(c.limit, c.answer) || (err == nil) != (c.answer < c.limit) || w.spent != (err != nil) {
@@ -63,4 +66,24 @@ func TestWaiterIsUsedAgain(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 	})
+}
+
+func TestHazard487_ASecondAnswerReachesNoOtherCall(t *testing.T) {
+	var logged strings.Builder
+	r := new(Router)
+	r.Exec, r.Log = scheduler.NewScope(scheduler.System), slog.New(slog.NewTextHandler(&logged, nil))
+	for _, want := range []string{"first", "second"} {
+		w := r.takeWaiter()
+		w.done([]byte(want), nil)
+		w.done([]byte("early"), nil)
+		err := w.wait(context.Background(), r.Exec, time.Now().Add(time.Hour))
+		if err != nil || string(w.result) != want {
+			t.Errorf("the answer is %q, %v; want %q", w.result, err, want)
+		}
+		r.putWaiter(w)
+		w.done([]byte("late"), nil)
+	}
+	if n := strings.Count(logged.String(), "answered twice"); n != 4 {
+		t.Errorf("%d of 4 second answers are reported", n)
+	}
 }

@@ -29,6 +29,11 @@ var outcomeMutants = []Mutant{
 		"case earlier == errortable.NeverApplied, errors.Is(err, errortable.ErrRemoved): //"),
 	inDelays("late-attempt-follows-not-found", "internal/transport/attempts/errors.go",
 		"keyHasIt := fromOperation &&", "keyHasIt := errors.Is(err, group.ErrNotFound) || fromOperation &&"),
+	{
+		Name: "failure-answers-a-task-again", Hazard: 487, File: "internal/replica/engine/applier/queue.go",
+		Old: "t.dropped = nil //", New: "//", Level: ByTest, CaughtBy: "./internal/replica/engine/applier -run ^TestHazard487_",
+		Why: "a replica must fail in the chunk in which it has run a trial",
+	},
 }
 
 // inDelays returns a bug that the model finds when the attempts of a client arrive late.

@@ -55,6 +55,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Fleets, 730101799},
 		{Groups, 730107378}, // a learner rightly replaced an entry that a later term had committed without it
 
+		{Fleets, 512128761},     // a replica that failed answered a trial again, and the next call got that answer
 		{Fleets, 2000659999704}, // a group that shrank onto other labels kept a suspect node, and lost the healthy ones
 		{Fleets, 2000232927003}, // a receipt arrived for a replica that had failed before it had any settings
 	} {

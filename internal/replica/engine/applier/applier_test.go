@@ -126,6 +126,24 @@ func TestAPanicAnswersAllCallersAndHidesTheState(t *testing.T) {
 	a.expect("", group.ErrPanicked)
 }
 
+func TestHazard487_AFailureAnswersEachTaskOnce(t *testing.T) {
+	a := newByHand(t, store.OpenMemory(""))
+	var answers []string
+	add := func(name string) {
+		a.DoOrDrop(
+			func(*Worker) { answers = append(answers, name+" ran") },
+			func() { answers = append(answers, name+" was dropped") })
+	}
+	add("before")
+	a.Snapshots.WantSnapshot(func(error) { answers = append(answers, "no snapshot") })
+	a.commit("!")
+	add("after")
+	a.work()
+	if got, want := strings.Join(answers, ", "), "before ran, no snapshot, after was dropped"; got != want {
+		t.Errorf("the answers are %q, want %q", got, want)
+	}
+}
+
 func TestAnotherApplierContinuesFromTheSnapshot(t *testing.T) {
 	kept := store.OpenMemory("")
 	a := newByHand(t, kept)

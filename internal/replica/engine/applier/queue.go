@@ -21,7 +21,7 @@ type task struct {
 	leads           bool          // this member was the leader when it learned that the entry is committed
 	restore         func() error  // loads the newest snapshot, or a new machine
 	do              func(*Worker) // called by the apply worker
-	dropped         func()        // called if the member ended before do, or just after it
+	dropped         func()        // called instead of do if the member ends first, and after a panic of do
 }
 
 // applyChunk is how many entries of one group are applied before other groups get their turn.
@@ -223,6 +223,7 @@ func (a *Applier) applyTasks(tasks []task) (err error) {
 		switch {
 		case t.do != nil:
 			t.do((*Worker)(a))
+			t.dropped = nil // its caller has an answer, even if a later task fails
 		case t.restore != nil:
 			err = t.restore()
 		default:

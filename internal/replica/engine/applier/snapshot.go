@@ -83,7 +83,7 @@ func (sn *Snapshots) snapshotWhenDue() {
 	sn.takeSnapshot(nil)
 }
 
-// WantSnapshot has a snapshot taken that may wait for those of other members. done must not block, and may be called twice.
+// WantSnapshot has a snapshot taken that may wait for those of other members. It calls done once, which must not block.
 func (sn *Snapshots) WantSnapshot(done func(error)) {
 	sn.a.enqueue(task{
 		do:      func(*Worker) { sn.wanted, sn.patient = append(sn.wanted, done), len(sn.wanted) == 0 },
@@ -240,18 +240,13 @@ func (sn *Snapshots) MayHaveRun() bool {
 
 // SaveApplied takes a snapshot after all committed entries, if a command has run since the last one. It calls done once.
 func (sn *Snapshots) SaveApplied(done func(error)) {
-	ran := false
 	sn.a.enqueue(task{do: func(*Worker) {
-		if ran = true; sn.a.state.Ready() && sn.lastRun > sn.savedAt.Load() {
+		if sn.a.state.Ready() && sn.lastRun > sn.savedAt.Load() {
 			sn.wanted = append(sn.wanted, done)
 		} else {
 			done(ErrNothingNew)
 		}
-	}, dropped: func() {
-		if !ran {
-			done(sn.a.Ended())
-		}
-	}})
+	}, dropped: func() { done(sn.a.Ended()) }})
 }
 
 // ShrinkLog has a snapshot taken soon, if that is worth it.
