@@ -34,6 +34,12 @@ func (c call) cost() int {
 	return c.size()
 }
 
+// echoes reports whether a call returns the time. A new object keeps no record of a trial, so such a function runs
+// again even if it is alone.
+func (c call) echoes() bool {
+	return slices.ContainsFunc(c.ops, func(o op) bool { return o.Echo })
+}
+
 func (r *runner) limit(trips int) time.Duration {
 	return spareTime + time.Duration(spareTrips+trips)*r.RoundTrip
 }
@@ -46,9 +52,7 @@ func (r *runner) checkProgress() {
 	r.checkStalls()
 	for _, rec := range r.records {
 		trips := rec.size()
-		// A new object keeps no record of a trial, so a function that returns its time runs again even if it is alone.
-		echoes := slices.ContainsFunc(rec.ops, func(o op) bool { return o.Echo })
-		if ahead := r.costAhead(rec); ahead > 0 || echoes {
+		if ahead := r.costAhead(rec); ahead > 0 || rec.echoes() {
 			trips = rec.cost() + ahead
 		}
 		if r.subscribes { // the caller's node may have to ask a holder where each object is
@@ -81,8 +85,16 @@ func (r *runner) costAhead(rec *record) (total int) {
 	return total
 }
 
-// hiddenRerun counts the silences that span two runs of listed steps. A case may have one.
-var hiddenRerun = driver.Allowance{Reason: "Transact is silent for two runs", Burst: 6}
+// hiddenRerun counts the silences that span several runs of listed steps. A case may have one.
+var hiddenRerun = driver.Allowance{Reason: "Transact is silent for several runs", Burst: 6}
+
+// hiddenRuns returns how often listed steps run if they are alone and need a function.
+func (c call) hiddenRuns() int {
+	if c.echoes() {
+		return 3
+	}
+	return 2
+}
 
 // mayRunAsFunction reports whether the caller's node may run listed steps as a function, whose answers nobody sees.
 func (c call) mayRunAsFunction() bool {
@@ -110,7 +122,7 @@ func (r *runner) checkStalls() {
 			if rec.from <= from && rec.to >= to {
 				waiting, largest = append(waiting, rec.id), max(largest, rec.size())
 				if rec.mayRunAsFunction() {
-					hidden = max(hidden, 2*rec.size())
+					hidden = max(hidden, rec.hiddenRuns()*rec.size())
 				}
 			}
 		}
