@@ -26,6 +26,8 @@ type Head struct {
 	Created time.Time     `json:"created"`
 	Fleet   ident.FleetID `json:"fleet"`
 	Node    string        `json:"node"` // that wrote the backup
+	// Started is from before the cut. Backups of release 7 and older have none, see Start.
+	Started time.Time `json:"started,omitzero"`
 	// Base is set if the states of groups that had not changed are in an earlier backup.
 	Base *Base `json:"base,omitempty"`
 	// Restored is the last --restored of the nodes, after which states can be older than before.
@@ -88,6 +90,9 @@ type Verdict struct {
 
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
 	Disturbed   bool     `json:"disturbed,omitempty"`
+
+	// Ended is from after the last state was read. Backups of release 7 and older have none.
+	Ended time.Time `json:"ended,omitzero"`
 }
 
 // SameSeries reports whether two backups are of the same groups and the same history, so that the newer one supersedes the other.

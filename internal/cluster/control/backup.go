@@ -43,9 +43,10 @@ const (
 // backupRun is what the attempts of a backup share. The first one writes the head.
 type backupRun struct {
 	id      string
+	started time.Time
 	options view.BackupOptions
 	to      io.Writer
-	on      backup.Head // of the base
+	on      backup.Head // of the base, or zero
 	base    []backup.Entry
 	head    backup.Head
 	out     *backup.Writer
@@ -54,31 +55,47 @@ type backupRun struct {
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
 func (ctl *Backups) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (_ view.Backup, err error) {
-	table, release, err := ctl.tableForBackup(ctx)
-	if err != nil {
-		return view.Backup{}, err
-	}
-	defer release()
-	b := &backupRun{id: id, options: o, to: w, table: table}
+	b := &backupRun{id: id, options: o, to: w}
 	if o.Since != nil {
 		if b.on, b.base, err = backup.ReadBase(o.Since); err != nil {
 			return view.Backup{}, fmt.Errorf("read the backup that this one is based on: %w", err)
 		}
 	}
+	link, err := ctl.write(ctx, b)
+	return link.Backup, err
+}
+
+// WriteLink is a backup.LinkWriter.
+func (ctl *Backups) WriteLink(ctx context.Context, w io.Writer, id string, on *backup.Parent) (backup.Link, error) {
+	b := &backupRun{id: id, to: w}
+	if on != nil {
+		b.on, b.base = on.Head, on.Entries
+	}
+	return ctl.write(ctx, b)
+}
+
+func (ctl *Backups) write(ctx context.Context, b *backupRun) (backup.Link, error) {
+	table, release, err := ctl.tableForBackup(ctx)
+	if err != nil {
+		return backup.Link{}, err
+	}
+	defer release()
+	b.table, b.started = table, ctl.Clock.Now().UTC()
 	if b.head.Verdict, err = ctl.attemptBackups(ctx, b); err != nil {
 		if b.out != nil {
 			b.out.Fail(err)
 		}
-		return view.Backup{}, err
+		return backup.Link{}, err
 	}
 	for _, why := range b.head.Verdict.Unconfirmed {
-		ctl.Log.Warn("a backup is unconfirmed", "backup", id, "reason", why)
-		ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + id + ": " + why})
+		ctl.Log.Warn("a backup is unconfirmed", "backup", b.id, "reason", why)
+		ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + b.id + ": " + why})
 	}
-	b.head.Verdict.Checked = true
+	b.head.Verdict.Checked, b.head.Verdict.Ended = true, ctl.Clock.Now().UTC()
 	b.out.Verdict = b.head.Verdict
 	entries, err := b.out.Close()
-	return backup.Describe(b.head, entries), err
+	parent := &backup.Parent{Head: b.head, Entries: entries}
+	return backup.Link{Backup: backup.Describe(b.head, entries), Parent: parent}, err
 }
 
 // attemptBackups waits for its turn, and repeats a disturbed backup while it can. The result is disturbed only if the caller should repeat it.
@@ -128,7 +145,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 	}
 	head := backup.Head{
 		ID: b.id, Created: ctl.Clock.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Selected: backup.SelectedBy(o.Selection),
-		Restored:  c.Restored(),
+		Restored: c.Restored(), Started: b.started,
 		NextGroup: c.NextGroup(), Groups: make(map[string]int), Limits: planner.Changed(c.Settings()),
 		Histories: make(map[string]backup.HistoryPolicy),
 	}
@@ -137,7 +154,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 	for _, r := range c.FollowRules() {
 		head.Follow = append(head.Follow, backup.FollowRule(r))
 	}
-	if o.Since != nil {
+	if b.on.ID != "" {
 		if b.on.Fleet != head.Fleet || b.on.Restored != head.Restored { // the same indexes can stand for other states
 			return v, fmt.Errorf("backup %s is of another fleet, or of a time before the data folders were restored: make a full backup: %w", b.on.ID, catalog.ErrRefused)
 		}
