@@ -62,6 +62,7 @@ type Visitor struct {
 func (v *Visitor) Run(ctx context.Context) {
 	var builds *appversion.Fleet
 	var known []appversion.Consumer
+	consumes := v.Build != nil && len(v.Build.Consumers()) > 0
 	for {
 		changed, pause := v.Catalog.Changed(), time.Duration(0)
 		c := v.Catalog.Load()
@@ -69,7 +70,10 @@ func (v *Visitor) Run(ctx context.Context) {
 			builds = c.Builds()
 			known = consumersIn(c, v.Build)
 		}
-		if len(known) > 0 {
+		if view := v.Catalog.View(); consumes && view != nil {
+			v.Router.Directory.ExpectVisits(catalog.TypesUnderVisit(view))
+		}
+		if consumes || len(known) > 0 {
 			changed, pause = nil, lookEvery
 		}
 		if c == nil || len(known) == 0 || !v.leads() {

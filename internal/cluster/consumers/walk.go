@@ -20,7 +20,7 @@ import (
 
 const (
 	// objectsPerSecond limits the visits of the whole fleet. Each may load all replicas of its object.
-	objectsPerSecond = 550
+	objectsPerSecond = 525
 	// A step visits stepObjects, parallelVisits of them at a time, and then records its progress.
 	stepObjects, parallelVisits = 300, 32
 	// maxMissed is how many objects a visit can leave behind for later. Its record must fit into a setting.
@@ -169,8 +169,9 @@ func (v *Visitor) visit(ctx context.Context, c *router.Complete, consumer appver
 		o.Type = consumer.Type
 		return o
 	}
-	// The first query makes the leader propose an entry, and a later one sees that the entry is committed.
-	for pause := 5 * time.Millisecond; ; pause *= 2 {
+	// The first query makes the leader propose an entry, and a later one sees that the entry is committed. Under load, that
+	// takes about 20 ms, and asking sooner only costs more queries.
+	for pause := 20 * time.Millisecond; ; pause *= 2 {
 		answer, err := v.Router.Query(ctx, v.Exec.Now(), g.Name, query, ofType)
 		_, ofObject := errors.AsType[*group.MachineError](err)
 		switch {

@@ -306,6 +306,7 @@ func (m *member) reloaded(err error) {
 	}
 	m.peers.nodes = u.AppendOthers(m.peers.inline[:0], h.node) // they were counted all the time
 	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
+	m.stay.visited = leaderless && h.memory.ExpectsVisits(m.spec.Type)
 	m.stay.loadedAt = secondOf(h.exec.Monotonic())
 	m.stay.called = slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return w.Serve })
 	m.begin(false, err)

@@ -30,6 +30,10 @@ func (h *Directory) MayElect(g ident.GroupID) bool {
 	return m == nil || m.published().Config == nil || !h.health.peers.LacksQuorum(m.published().Config)
 }
 
+// ExpectVisits names the types whose objects the fleet is visiting for a new consumer. Such a member leaves the memory
+// soon after its first load since the deploy. Otherwise tens of thousands would stay, and slow down the garbage collector.
+func (h *Directory) ExpectVisits(types []string) { h.memory.ExpectVisits(types) }
+
 // tally counts the voters of an unloaded member's group.
 func (h *Health) tally(u *residency.Unloaded) liveness.Tally {
 	return h.peers.Tally(u.AppendVoters(make([]consensus.Member, 0, 9)))
@@ -42,6 +46,7 @@ type residence struct {
 	used     atomic.Bool // by local queries, which do not wake the group
 	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
 	passing  bool        // it leaves the memory when its calls end, see residency.Memory.Churns
+	visited  bool        // it was probably loaded only for a visit, see ExpectVisits
 	called   bool        // it was loaded for a call, and not for a snapshot
 	loadedAt uint32      // see secondOf; 0 if it was never unloaded
 }
@@ -51,6 +56,8 @@ const (
 	unloadRetry = time.Second
 	// unloadsPerTick is how many members one event loop unloads at a time.
 	unloadsPerTick = 512
+	// visitStay is how long a member sleeps after a visit before it is unloaded. Several consumers may visit it in turn.
+	visitStay = 2 * time.Second
 )
 
 // idle reports whether the member has nothing to do soon, and nothing to remember but its state.
@@ -61,6 +68,14 @@ func (m *member) idleUntilDue() bool {
 	changesLeader := m.handover.Awaited() || m.campaigns || len(m.election.electing) > 0
 	hasCalls := !m.queue.isEmpty() || m.inflight.Len() > 0 || m.reads.Arrived()+m.reads.Len() > 0
 	return m.fenced == 0 && !changesLeader && !hasCalls && m.leaseChange == (leaseChange{}) && !m.applier.ServesProgram()
+}
+
+// unloadAfter returns how long the member sleeps before it is unloaded. 0 means never.
+func (m *member) unloadAfter() time.Duration {
+	if m.stay.visited {
+		return min(m.applier.UnloadAfter(), visitStay)
+	}
+	return m.applier.UnloadAfter()
 }
 
 // unloadIn sets when a sleeping member is unloaded. 0 means never.
@@ -97,7 +112,7 @@ func (m *member) leaveSoon() {
 
 // unload unloads a sleeping member. If that must wait, it is put off: for long if the member was used or has something to do.
 func (l *eventLoop) unload(m *member) {
-	h, a, after := l.host, &m.applier, m.applier.UnloadAfter()
+	h, a, after := l.host, &m.applier, m.unloadAfter()
 	if after == 0 || m.stay.used.Swap(false) || !m.idle() || m.log.keepsLog(m) {
 		l.putOff(m, liveness.Asleep, after)
 		return

@@ -83,6 +83,16 @@ func (m *Machine) Visits() map[appversion.Consumer]*Visit {
 	return all
 }
 
+// TypesUnderVisit returns the types whose objects are being visited, or are about to be.
+func TypesUnderVisit(c View) (types []string) {
+	for key, value := range c.Settings() {
+		if v := readVisit(key, value); v != nil && !v.Void && !v.Finished() {
+			types = append(types, v.Consumer.Type)
+		}
+	}
+	return types
+}
+
 // voidVisits voids the visits of some consumers, so that they begin again.
 func (m *Machine) voidVisits(at moment, selects func(appversion.Consumer) bool) {
 	if !feature.ConsumerVisits.In(feature.Version(at.rules)) {

@@ -4,9 +4,12 @@ import (
 	"math"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
 )
 
 // If the members in memory need more than they may use, those that sleep are unloaded early, and then those that are quiet. If that does not keep up,
@@ -32,6 +35,8 @@ type Memory struct {
 
 	mu          sync.Mutex
 	first, last int64 // monotonic times at which memory was found short
+
+	visited atomics.Pointer[[]string] // see ExpectVisits
 }
 
 const (
@@ -49,6 +54,15 @@ func (b *Memory) capacity() int64 { return max(1, b.Limit/MemberOverhead) }
 func (b *Memory) Churns() bool {
 	until := b.churning.Load()
 	return until != 0 && b.Now() < until
+}
+
+// ExpectVisits replaces the types whose members are loaded one after another, each for a moment.
+func (b *Memory) ExpectVisits(types []string) { atomics.Store(&b.visited, &types) }
+
+// ExpectsVisits reports whether a type is among them.
+func (b *Memory) ExpectsVisits(typeName string) bool {
+	types := atomics.Load(&b.visited)
+	return types != nil && slices.Contains(*types, typeName)
 }
 
 // LeftEarly counts a member that is unloaded before its time.

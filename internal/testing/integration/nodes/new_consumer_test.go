@@ -102,6 +102,10 @@ func TestHazard484_ANewConsumerReachesIdleObjectsAlsoAfterARollback(t *testing.T
 		deploy(e.with, 1, 2)
 		e.await(10)
 		e.awaitFinished(f.Node(0))
+		time.Sleep(15 * time.Second) // much less than UnloadAfter
+		if s, err := f.Node(0).GroupStatus(testbed.WithTime(t), "first/9"); err != nil || !s.Unloaded {
+			t.Errorf("an object stays in memory after its visit: %+v, %v", s, err)
+		}
 
 		deploy(e.without, 0) // one node is enough to keep new streams from having the consumer
 		e.add(f.Node(1), "second/", 10)
