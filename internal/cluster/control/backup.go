@@ -51,6 +51,7 @@ type backupRun struct {
 	head    backup.Head
 	out     *backup.Writer
 	table   *backupTable
+	turn    turn
 }
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
@@ -69,7 +70,7 @@ func (ctl *Backups) Backup(ctx context.Context, w io.Writer, id string, o view.B
 func (ctl *Backups) WriteLink(ctx context.Context, w io.Writer, id string, on *backup.Parent) (backup.Link, error) {
 	b := &backupRun{id: id, to: w}
 	if on != nil {
-		b.on, b.base = on.Head, on.Entries
+		b.on, b.base, b.turn.short = on.Head, on.Entries, true
 	}
 	return ctl.write(ctx, b)
 }
@@ -100,7 +101,8 @@ func (ctl *Backups) write(ctx context.Context, b *backupRun) (backup.Link, error
 
 // attemptBackups waits for its turn, and repeats a disturbed backup while it can. The result is disturbed only if the caller should repeat it.
 func (ctl *Backups) attemptBackups(ctx context.Context, b *backupRun) (backup.Verdict, error) {
-	t := &turn{to: b.to, exec: ctl.Exec}
+	t := &b.turn
+	t.to, t.exec = b.to, ctl.Exec
 	b.to = t
 	defer ctl.leaveTurn(t)
 	for attempt := 1; ; attempt++ {
@@ -134,7 +136,7 @@ func (ctl *Backups) attemptBackups(ctx context.Context, b *backupRun) (backup.Ve
 func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.Verdict, _ error) {
 	o := b.options
 	open := ctl.finishCommits(ctx, o.Selection)
-	cut, endCut := ctl.cuts.beginCut(ctx)
+	cut, endCut := ctl.cuts.beginCut(ctx, &b.turn)
 	defer endCut()
 	c, err := b.table.complete(ctx)
 	if err != nil {
@@ -185,6 +187,9 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 		return v, err
 	}
 	groups, source := append(kept, living...), &states{States: ctl.states, table: b.table, ends: ctl.logEnds(ctx)}
+	if b.turn.short {
+		source.hurry()
+	}
 	head.Processes = source.ends.processes()
 	// A folder can go back in time only between two processes, and then an index can stand for another state. So an index shows that a
 	// group is unchanged only if most of its members have run since the base. The states of the others are compared.
@@ -209,7 +214,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 	for _, g := range unused {
 		b.out.List(backup.Entry{Group: g, Place: backup.Unused})
 	}
-	if v, err = ctl.cuts.checkCut(ctx, cut, source.ends); err == nil {
+	if v, err = ctl.cuts.checkCut(ctx, cut, source); err == nil {
 		ctl.judgeCommits(&v, open, cut)
 		v.Disturbed = v.Disturbed || source.lostCut()
 	}

@@ -39,6 +39,8 @@ type cutReport struct {
 	Heard []process `msgpack:",omitempty"` // see Cuts.Heard
 	// Witness says that Heard has all processes since this one learned the number.
 	Witness bool `msgpack:",omitempty"`
+	// Ended says that the node has heard that the backup is over.
+	Ended bool `msgpack:",omitempty"`
 
 	latest int64 // the latest time at which that can have been, by the monotonic clock of the node that has asked
 }
@@ -86,10 +88,14 @@ func (ctl *Cuts) serveCut(ctx context.Context, r CutRequest) cutReports {
 	if len(r.PassTo) > 0 {
 		return ctl.askCut(ctx, slices.DeleteFunc(r.PassTo, ctl.Health.IsGone), CutRequest{Number: r.Number}, cutTimeout/2)
 	}
-	last := ctl.stamps.below(r.Number)
+	last, isLong := ctl.long.stampBelow(r.Number)
+	if !isLong {
+		last = ctl.stamps.below(r.Number)
+	}
 	report := cutReport{Boot: ctl.Boot, Sent: last.used, Ago: time.Duration(ctl.Exec.Monotonic() - last.at), Start: ctl.start}
 	report.Heard = ctl.witness.since(r.Number)
-	report.Witness = ctl.Clock.Cut() == r.Number
+	report.Ended = ctl.Clock.CutHasEnded(r.Number)
+	report.Witness = (isLong && !report.Ended) || ctl.Clock.Cut() == r.Number
 	return cutReports{ctl.ID: report}
 }
 
@@ -135,8 +141,8 @@ func (ctl *Cuts) hostingNodes() (nodes []ident.NodeID) {
 }
 
 // checkCut returns an error if a process has served groups without knowing of a cut, and the verdict says if that cannot be ruled out. The
-// backup must have read all its states. The nodes in ends have run during it.
-func (ctl *Cuts) checkCut(ctx context.Context, c cut, ends logEnds) (v backup.Verdict, _ error) {
+// backup must have read all its states. The nodes that told their log ends have run during it.
+func (ctl *Cuts) checkCut(ctx context.Context, c cut, read *states) (v backup.Verdict, _ error) {
 	reports := ctl.surveyCut(ctx, c.number, append(ctl.Peers.Active(), ctl.ID))
 	if err := ctx.Err(); err != nil {
 		return v, err
@@ -147,7 +153,7 @@ func (ctl *Cuts) checkCut(ctx context.Context, c cut, ends logEnds) (v backup.Ve
 			unsafe = append(unsafe, node)
 		}
 	}
-	for node, has := range ends {
+	for node, has := range read.ends {
 		first, reported := c.reports[node]
 		knew := c.told[node] && (!reported || first.Boot == has[noGroup].Boot)
 		if last, answered := reports[node]; !knew && (!answered || last.Boot != has[noGroup].Boot) {
@@ -163,6 +169,13 @@ func (ctl *Cuts) checkCut(ctx context.Context, c cut, ends logEnds) (v backup.Ve
 	if v.Disturbed = len(hidden) > 0; v.Disturbed {
 		v.Unconfirmed = []string{fmt.Sprintf("these nodes (%s) may have run without knowing of the backup, which would then have only a part of a message or transaction",
 			strings.Join(ctl.nodeNames().AllOf(hidden), ", "))}
+	}
+	// A group that has ended lingers with its saved state only until it hears that the backup is over.
+	ended := slices.ContainsFunc(slices.Collect(maps.Values(reports)), func(r cutReport) bool { return r.Ended })
+	if ended && read.metGone.Load() {
+		v.Disturbed = true
+		v.Unconfirmed = append(v.Unconfirmed,
+			"the fleet took the backup for finished while it ran, so it may lack a group that has ended meanwhile")
 	}
 	return v, nil
 }

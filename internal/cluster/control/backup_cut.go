@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,7 @@ type Cuts struct {
 	watched atomic.Bool  // see WatchCut
 	stamps  stamps
 	witness witness
+	long    keptCut
 }
 
 // A cut is the start of a backup.
@@ -46,8 +48,11 @@ type cut struct {
 
 // beginCut gives the nodes the number of a new backup, see backupcut.AtCut. The backup must look at the catalog and at the groups only after that. It calls
 // end when it has read them.
-func (ctl *Cuts) beginCut(ctx context.Context) (_ cut, end func()) {
+func (ctl *Cuts) beginCut(ctx context.Context, t *turn) (_ cut, end func()) {
 	ctl.backups.Add(1)
+	if t.short && (t.within != LongCut{} || ctl.long.current() != LongCut{}) {
+		ctl.tellLong(ctx, t.within)
+	}
 	var number uint64
 	var told map[ident.NodeID]bool
 	for round := 0; round == 0 || round == 1 && ctl.Clock.Cut() > number; round++ { // another node may know a higher one
@@ -58,8 +63,15 @@ func (ctl *Cuts) beginCut(ctx context.Context) (_ cut, end func()) {
 	for node := range reports {
 		told[node] = true
 	}
+	t.cut.Store(number)
 	return cut{number, told, reports, ctl.hostingNodes(), ctl.Exec.Monotonic()}, func() {
-		ctl.Clock.RaiseCut(number + 1)
+		t.cut.Store(0)
+		if t.within == (LongCut{}) {
+			ctl.Clock.RaiseCut(number + 1)
+		}
+		if ctl.long.current().Number == number {
+			ctl.tellLong(context.WithoutCancel(ctx), LongCut{})
+		}
 		ctl.backups.Add(-1)
 	}
 }
@@ -109,6 +121,7 @@ func (ctl *Cuts) mayBackUp(ctx context.Context) bool {
 
 // atCut returns a source that reads the states of a cut.
 func (s *states) atCut(number uint64) backup.Source {
+	s.cut = number
 	return func(ctx context.Context, g *backup.Group, use func(io.Reader) error) error {
 		id, lost := g.ID, false
 		err := s.read(ctx, g, func(present io.Reader) error {
@@ -119,6 +132,8 @@ func (s *states) atCut(number uint64) backup.Source {
 			}
 			if saved {
 				g.Index = 0 // the group had another state at that index
+			} else if state, err = backupcut.Strip(state); err != nil {
+				return err
 			}
 			return use(state)
 		})
@@ -126,10 +141,15 @@ func (s *states) atCut(number uint64) backup.Source {
 			s.withoutCut.Delete(id)
 		} else if lost {
 			s.withoutCut.Store(id, true)
+		} else if errors.Is(err, backup.ErrGone) {
+			s.metGone.Store(true)
 		}
 		return err
 	}
 }
+
+// fuzzy returns a source that needs no cut, and reads each state as it is.
+func (s *states) fuzzy() backup.Source { return s.atCut(math.MaxUint64) }
 
 // lostCut reports whether a group is missing because its members have not kept their state for the cut.
 func (s *states) lostCut() bool {

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -25,7 +26,13 @@ type states struct {
 	ends       logEnds
 	waited     atomic.Int64 // ns that were spent on groups without a leader
 	withoutCut atomics.Map  // see lostCut; by GroupID
+	cut        uint64       // its number, see atCut
+	metGone    atomic.Bool  // a group was removed before it was read
+	small      smallReads
 }
+
+// hurry gives each group without a leader only hurriedTimeout, as an increment needs.
+func (s *states) hurry() { s.waited.Store(int64(maxWaited) + 1) }
 
 const (
 	// maxWaited is how long a backup waits for groups without a leader altogether. After that, each other one has hurriedTimeout.
@@ -84,10 +91,10 @@ var errBehind = errors.New("the member has not applied all entries")
 func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup.Group, use func(io.Reader) error) error {
 	var unreadable error // of a state that began to arrive
 	fromMembers := func(nodes []ident.NodeID, r readRequest, least uint64) bool {
-		r.Group, r.Behind = record.ID, true
+		r.Group, r.Behind, r.Cut = record.ID, true, s.cut
 		return slices.ContainsFunc(nodes, func(node ident.NodeID) bool {
 			return s.Peers.Hears(node) && s.States.read(ctx, node, r, func(h StateHead, state io.Reader) error {
-				if h.Index < least {
+				if h.Index < least && !h.Saved {
 					return errBehind
 				}
 				if g.Index = h.Index; r.WholeLog {
@@ -101,7 +108,17 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 			}) == nil
 		})
 	}
-	if fromMembers(s.complete(record), readRequest{}, lastIndex(record, s.ends)) {
+	complete, last := s.complete(record), lastIndex(record, s.ends)
+	for _, node := range complete {
+		if !s.Peers.Hears(node) {
+			continue
+		}
+		if small := s.readSmall(ctx, node, wantedState{Group: record.ID, Least: last}); len(small.Body) > 0 {
+			g.Index = small.Index
+			return use(bytes.NewReader(small.Body))
+		}
+	}
+	if fromMembers(complete, readRequest{}, last) {
 		return nil
 	}
 	if record.Phase == catalog.Archived && fromMembers(record.ConfiguredNodes(), readRequest{Closed: record.ClosedBy()}, 0) {

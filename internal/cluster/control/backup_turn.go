@@ -17,6 +17,8 @@ import (
 
 // A group keeps its state for only one cut, so backups take turns. A backup first claims the turn at its own node, and then asks all others. If
 // one has a claim too, it withdraws and tries again. Of two nodes that do not reach each other, both go ahead, and the earlier backup is disturbed.
+//
+// The increments of a series do not wait for another kind of backup once that has made its cut, see backup_long.go.
 
 const (
 	// turnPause is the least time between two claims. A random part is added, so that two backups do not keep meeting.
@@ -27,7 +29,7 @@ const (
 
 type turns struct {
 	mu      sync.Mutex
-	claimed []*turn // all but one are stalled
+	claimed []*turn // all are stalled but one long and one short turn
 }
 
 // A turn belongs to one backup, which writes its file through it.
@@ -35,6 +37,10 @@ type turn struct {
 	to      io.Writer
 	exec    *scheduler.Scope
 	stalled atomic.Int64 // the monotonic time from which the running Write counts as stalled, or 0
+
+	short  bool          // it is that of an increment in a series
+	cut    atomic.Uint64 // its number, once the nodes have been told
+	within LongCut       // the cut that a short turn interrupts, if any
 }
 
 func (t *turn) Write(b []byte) (int, error) {
@@ -48,7 +54,33 @@ func (t *turn) advances() bool {
 	return from == 0 || t.exec.Monotonic() < from
 }
 
-// takeTurn returns when no other backup runs on the nodes that answer.
+// delays reports whether another turn must wait for this one.
+func (t *turn) delays(short bool) bool {
+	mayInterrupt := short && !t.short && t.cut.Load() != 0
+	return t.advances() && !mayInterrupt
+}
+
+// A turnReport is what an increment must know of the backups on a node.
+type turnReport struct {
+	Wait bool
+	Long uint64 // the number of a long cut, or 0
+}
+
+// report describes all turns but own, which may be nil.
+func (all *turns) report(own *turn) (r turnReport) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, t := range all.claimed {
+		if t != own && t.delays(true) {
+			r.Wait = true
+		} else if t != own && t.advances() {
+			r.Long = max(r.Long, t.cut.Load())
+		}
+	}
+	return r
+}
+
+// takeTurn returns when no backup that it must wait for runs on the nodes that answer.
 func (ctl *Backups) takeTurn(ctx context.Context, t *turn) error {
 	for tries := 0; !ctl.claimTurn(t) || ctl.yieldTurn(ctx, t); tries++ {
 		pause := turnPause << min(tries, 3)
@@ -63,9 +95,10 @@ func (ctl *Backups) claimTurn(t *turn) bool {
 	all := &ctl.turns
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if slices.ContainsFunc(all.claimed, (*turn).advances) {
+	if slices.ContainsFunc(all.claimed, func(other *turn) bool { return other.delays(t.short) }) {
 		return false
 	}
+	t.cut.Store(0)
 	all.claimed = append(all.claimed, t)
 	return true
 }
@@ -90,12 +123,37 @@ func (ctl *Backups) hasTurn() bool {
 func (ctl *Backups) yieldTurn(ctx context.Context, t *turn) (yielded bool) {
 	ctx, cancel := scheduler.WithCancel(ctx, ctl.Exec)
 	defer cancel()
+	yield := func() {
+		yielded = true
+		ctl.leaveTurn(t)
+		cancel()
+	}
+	if t.short {
+		ctl.findLongCut(ctx, t, yield)
+		return yielded
+	}
 	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), []byte{byte(rpc.OpBacksUp), 1}, cutTimeout, func(_ ident.NodeID, has bool, _ error) {
 		if has {
-			yielded = true
-			ctl.leaveTurn(t)
-			cancel()
+			yield()
 		}
 	})
 	return yielded
+}
+
+// findLongCut sets t.within, or calls yield if a short turn must wait.
+func (ctl *Backups) findLongCut(ctx context.Context, t *turn, yield func()) {
+	t.within = LongCut{}
+	known := ctl.cuts.long.current()
+	consider := func(node ident.NodeID, r turnReport, err error) {
+		if err != nil && node == known.Node { // a pause of its node must not end the cut
+			r.Long = known.Number
+		}
+		if r.Wait {
+			yield()
+		} else if r.Long > t.within.Number {
+			t.within = LongCut{r.Long, node}
+		}
+	}
+	consider(ctl.ID, ctl.turns.report(t), nil)
+	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpForward, Request{ShortTurn: true}), cutTimeout, consider)
 }

@@ -23,6 +23,19 @@ type witness struct {
 	mu     sync.Mutex
 	number uint64 // of the cut
 	heard  map[process]bool
+
+	long      uint64 // the number of the long cut, which goes on after newer ones have begun
+	heardLong map[process]bool
+}
+
+// continueFor keeps recording for a long cut, or for none if number is 0.
+func (w *witness) continueFor(number uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.long, w.heardLong = number, make(map[process]bool)
+	if w.number == number {
+		maps.Copy(w.heardLong, w.heard)
+	}
 }
 
 // Heard must be called before this node uses the Raft messages, a request or a state of another one, and when it connects to one. It costs nothing
@@ -39,12 +52,18 @@ func (ctl *Cuts) Heard(from ident.NodeID, boot uint64) {
 		w.number, w.heard = number, make(map[process]bool)
 	}
 	w.heard[process{from, boot}] = true
+	if w.long != 0 {
+		w.heardLong[process{from, boot}] = true
+	}
 }
 
 // since returns the processes that were heard during a cut, in any order.
 func (w *witness) since(number uint64) []process {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.long == number {
+		return slices.Collect(maps.Keys(w.heardLong))
+	}
 	if w.number != number {
 		return nil
 	}

@@ -101,8 +101,11 @@ type Request struct {
 	Commits  *view.Selection  `msgpack:"o,omitempty"`
 	Follow   *view.FollowRule `msgpack:"h,omitempty"`
 	Rivals   *RivalsRequest   `msgpack:"v,omitempty"`
+	Long     *LongCut         `msgpack:"long,omitempty"`
+	Small    *SmallRequest    `msgpack:"small,omitempty"`
 
 	PlanRecovery bool `msgpack:"y,omitempty"`
+	ShortTurn    bool `msgpack:"turn,omitempty"` // asks for a turnReport
 
 	// Within is how long the caller waits for a task that may take long, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
@@ -232,6 +235,13 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 			return rpc.Encoded(ctl.Backups.serveCommits(ctx, *r.Commits), nil)
 		case r.Cut != nil:
 			return rpc.Encoded(ctl.Cuts.serveCut(ctx, *r.Cut), nil)
+		case r.Long != nil:
+			ctl.Cuts.serveLong(*r.Long)
+			return rpc.Encoded(true, nil)
+		case r.Small != nil:
+			return rpc.Encoded(ctl.States.serveSmall(ctx, r.Small))
+		case r.ShortTurn:
+			return rpc.Encoded(ctl.Backups.turns.report(nil), nil)
 		case r.Rivals != nil:
 			return rpc.Encoded(ctl.CatalogRecovery.serveRivals(ctx, *r.Rivals), nil)
 		case r.PlanRecovery:

@@ -44,6 +44,7 @@ type StateHead struct {
 	Group  ident.GroupID // that begins with it, in the phase that began with Epoch
 	Epoch  uint64
 	Boot   uint64 `msgpack:",omitempty"` // of the sender
+	Saved  bool   `msgpack:",omitempty"` // the node has kept the state for readRequest.Cut. Its index is not known
 }
 
 // stateHeader is how many bytes that are zero distinguish a StateHead from the header of a snapshot, which has a group there.
@@ -135,6 +136,8 @@ type readRequest struct {
 	// Closed requires a state that the removal with this number has closed. So it has everything that the group has acknowledged. A
 	// member that is behind may know only an earlier removal, which was canceled. 0: the group may be open.
 	Closed uint64
+	// Cut is the number of the backup that asks. The node sends the state that it has kept for that, if any.
+	Cut uint64 `msgpack:",omitempty"`
 }
 
 // ReadState reads the whole state of a group, and passes it to use as a stream: at one index, with everything that was acknowledged
@@ -207,6 +210,8 @@ func (ctl *States) serveRead(ctx context.Context, to ident.NodeID, r readRequest
 		head, state, err = ctl.fence(ctx, r)
 	} else if ctl.Retired.Has(r.Group) {
 		return fmt.Errorf("the group was replaced or removed: %w", group.ErrNoMember)
+	} else if state = ctl.Snapshots.OpenOvertaken(r.Group, r.Cut); state != nil {
+		head.Saved, r.Closed = true, 0
 	} else if r.WholeLog {
 		head.StateInfo, state, err = ctl.Snapshots.OpenLog(ctx, r.Group)
 	} else {

@@ -61,32 +61,6 @@ func (h *Calls) LoadLedger(ctx context.Context, g ident.GroupID, read func(*rsm.
 	return err
 }
 
-// Cut returns the newest number of a backup that this node knows, see backupcut.AtCut. Heartbeats and requests spread it. It is not stored: a backup does not
-// outlive all nodes.
-func (h *Clock) Cut() uint64 { return h.cut.Load() }
-
-// RaiseCut tells the node a number.
-func (h *Clock) RaiseCut(number uint64) {
-	for known := h.cut.Load(); number > known; known = h.cut.Load() {
-		if h.cut.CompareAndSwap(known, number) {
-			for _, k := range h.disk.Rows.Members() {
-				h.lookAtRows(k)
-			}
-		}
-	}
-}
-
-// leaveCut tells a dormant group that the backup is over for which it lingers, since no other group may ever send it a request. It reports whether it did.
-func (u *upkeep) leaveCut(m *member) bool {
-	cut := m.applier.Ledger().Cut
-	if m.host.Clock.RaiseCut(cut); cut == 0 || m.host.Clock.Cut() == cut {
-		return false
-	}
-	nothing := protocol.Chores(nil)
-	u.proposeTime(m, protocol.Item{Kind: protocol.ItemRequest, Body: protocol.TermsOf(typedef.Of(m.applier.Type()), m.host.Clock.Cut(), m.spec.Created).Item(nothing.Encode())})
-	return true
-}
-
 // IsGone reports whether the heartbeats of a node have stopped. Only nodes that share groups exchange them.
 func (h *Health) IsGone(node ident.NodeID) bool { return h.peers.Gone(uint64(node)) }
 

@@ -33,7 +33,8 @@ type Clock struct {
 	*shared
 	agreed  liveness.Clock
 	cut     atomic.Uint64
-	started int64 // monotonic
+	cutEnd  atomic.Uint64 // the highest even one
+	started int64         // monotonic
 }
 
 // Health knows which nodes are up, slow or full, including this one.

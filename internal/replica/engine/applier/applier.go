@@ -31,6 +31,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/longcut"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
@@ -78,6 +79,8 @@ type Node struct {
 	OnErrands    func(g ident.GroupID, name, typeName string, urgent bool) // nil outside of a fleet
 	HandOver     func(error) error                                         // takes the error of a watched query, see Events.ExplainQuery
 	Propose      func(ident.GroupID, protocol.Item, func(answer []byte, err error))
+
+	LongCut longcut.States
 
 	keyChecks keyCheckMemory
 	keyQueue  keyCheckQueue

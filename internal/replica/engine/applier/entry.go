@@ -48,10 +48,13 @@ func (a *Applier) applyBatch(t *task) error {
 	if t.Batch != nil {
 		t.Reached = a.node.now()
 	}
-	wasObject := a.state.IsObject()
+	wasObject, cut := a.state.IsObject(), a.state.Cut
 	err := a.state.Apply(t.entry.Index, t.entry.Data, (*outputs)(a))
 	if a.current = nil; err != nil {
 		return err
+	}
+	if cut != a.state.Cut {
+		a.node.LongCut.Offer(a.spec.Group, cut)
 	}
 	if !wasObject && a.state.IsObject() {
 		a.becameObject()

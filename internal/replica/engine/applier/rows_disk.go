@@ -92,6 +92,7 @@ func (sn *Snapshots) endVolatileCut() {
 	if sn.a.state.CutIsVolatile() && sn.a.node.Cut() > sn.a.state.Cut.Number() {
 		sn.a.machineMu.Lock()
 		defer sn.a.machineMu.Unlock()
+		sn.a.node.LongCut.Offer(sn.a.spec.Group, sn.a.state.Cut)
 		sn.a.state.Cut.GiveUp()
 	}
 }

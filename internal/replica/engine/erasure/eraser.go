@@ -59,6 +59,8 @@ type Host struct {
 	WentBack func() bool
 	// RaiseCut tells the node the number of a backup.
 	RaiseCut func(uint64)
+	// KeepsForLongCut reports whether the node keeps an earlier state of a group, see package longcut.
+	KeepsForLongCut func(ident.GroupID) bool
 }
 
 // Member is what an Eraser needs from a member in memory.
@@ -87,14 +89,16 @@ func (e *Eraser) onlySnapshot(g ident.GroupID, u *residency.Unloaded) bool {
 // SaveFrom makes sure that a member's snapshot has no state from before an index, and returns an index that it has reached. The error is
 // protocol.ErrEnded for a group that keeps its last state until it is deleted. An archive may keep its copy for a backup: no entry can change it.
 func (e *Eraser) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, archive bool) (saved uint64, err error) {
-	check := func(applied, sealed, cut uint64) error {
+	check := func(applied, sealed uint64, cut *backupcut.Cut) error {
 		switch saved = applied; {
 		case sealed == lifecycle.EndedSeal:
 			return protocol.ErrEnded
 		case applied < index:
 			return ErrBehind
-		case cut%2 == 1 && !archive:
-			e.host.RaiseCut(cut) // all nodes may have forgotten the backup, and nobody would end it
+		case e.host.KeepsForLongCut(g):
+			return ErrKeepsCopy
+		case cut.KeepsStateBefore(index) && !archive: // with continuous backups, a busy group nearly always has a newer one
+			e.host.RaiseCut(cut.Number()) // all nodes may have forgotten the backup, and nobody would end it
 			return ErrKeepsCopy
 		}
 		return nil
@@ -117,7 +121,7 @@ func (e *Eraser) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, ar
 		if !s.Ready() || !s.BetweenEntries() {
 			return ErrBehind
 		}
-		return check(s.Index, s.Sealed, s.Cut.Number())
+		return check(s.Index, s.Sealed, s.Cut)
 	}); err != nil {
 		return 0, err
 	}
@@ -135,18 +139,14 @@ func (e *Eraser) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, ar
 	return saved, nil
 }
 
-// savedCut returns the number of the cut in a member's snapshot.
-func (e *Eraser) savedCut(k store.Key) (uint64, error) {
+// savedCut returns the cut in a member's snapshot.
+func (e *Eraser) savedCut(k store.Key) (*backupcut.Cut, error) {
 	_, body, err := e.host.Disk.OpenSnapshot(k, func() { e.host.MendSnapshot(k) })
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer body.Close()
-	_, _, cut, err := backupcut.AtCut(body, 0)
-	if errors.Is(err, backupcut.ErrCutOvertaken) { // every cut is newer than 0
-		err = nil
-	}
-	return cut, err
+	return backupcut.In(body)
 }
 
 // CompactTo gives up a member's log up to the result of SaveFrom. A leader refuses while a follower that answers needs these entries.

@@ -82,11 +82,7 @@ func (c *Cut) KeepsRowsForBackup() bool { return c != nil && c.rows != nil }
 // AtCut returns what belongs into the backup with a number: the given snapshot, or the one that is saved in it. newest is the group's number.
 func AtCut(snapshot io.Reader, number uint64) (state io.Reader, saved bool, newest uint64, err error) {
 	var read bytes.Buffer
-	_, sections, err := snaphead.ReadHead(io.TeeReader(snapshot, &read), snaphead.SectionConfig, snaphead.SectionSessions, snaphead.SectionPending, snaphead.SectionLedger)
-	if err != nil {
-		return nil, false, 0, err
-	}
-	c, err := ReadCut(sections[snaphead.SectionCut])
+	c, err := In(io.TeeReader(snapshot, &read))
 	if err != nil {
 		return nil, false, 0, err
 	}

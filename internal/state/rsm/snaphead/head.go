@@ -130,6 +130,12 @@ func (h *Builder) Finish() []byte {
 	return h.b
 }
 
+// DropLast removes the last section from a tagged head, in place. content is that of the section.
+func DropLast(head, content []byte) []byte {
+	const around = 1 + 4 + 1 // its tag and length, and sectionEnd
+	return append(head[:len(head)-len(content)-around], sectionEnd)
+}
+
 // AnnouncesRows reports whether rows follow the head with which a snapshot begins.
 func AnnouncesRows(snapshot []byte) bool { return len(snapshot) > 0 && snapshot[0] == rowsSnapshot }
 

@@ -1,0 +1,70 @@
+package backupcut
+
+import (
+	"bytes"
+	"io"
+
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
+)
+
+// Serves reports whether the cut has the saved state for the backup with a number.
+func (c *Cut) Serves(number uint64) bool {
+	return c.runs() && c.saved != nil && c.since < number && number <= c.number
+}
+
+// KeepsStateBefore reports whether the cut may have a state that lacks the entry with an index.
+func (c *Cut) KeepsStateBefore(index uint64) bool {
+	if !c.runs() {
+		return false
+	}
+	saved, _, err := readCutOf(bytes.NewReader(c.saved))
+	return err != nil || saved.Index <= index // the state is from the middle of its entry
+}
+
+// WriteSaved writes the saved state as a snapshot. Call it only if the cut Serves a backup.
+func (c *Cut) WriteSaved(w io.Writer) error {
+	machine := bytes.NewReader(c.saved)
+	if c.savesRows() {
+		if err := snaphead.SkipToRows(machine); err != nil {
+			return err
+		}
+		if _, err := w.Write(c.saved[:len(c.saved)-machine.Len()]); err != nil {
+			return err
+		}
+		if err := rows.Write(w, nil, c.rows); err != nil {
+			return err
+		}
+	}
+	_, err := machine.WriteTo(w)
+	return err
+}
+
+// In returns the cut of a snapshot, or nil if that has none. It lacks its rows.
+func In(snapshot io.Reader) (*Cut, error) {
+	_, section, err := readCutOf(snapshot)
+	if err != nil {
+		return nil, err
+	}
+	return ReadCut(section)
+}
+
+// readCutOf reads the head of a snapshot, and returns the section of its cut.
+func readCutOf(snapshot io.Reader) (snaphead.Fixed, []byte, error) {
+	fixed, sections, err := snaphead.ReadHead(snapshot,
+		snaphead.SectionConfig, snaphead.SectionSessions, snaphead.SectionPending, snaphead.SectionLedger)
+	return fixed, sections[snaphead.SectionCut], err
+}
+
+// Strip returns a snapshot without its cut. A backup has no use for the state that was saved for an earlier one.
+func Strip(snapshot io.Reader) (io.Reader, error) {
+	var head bytes.Buffer
+	_, section, err := readCutOf(io.TeeReader(snapshot, &head))
+	if err != nil {
+		return nil, err
+	}
+	if section != nil {
+		return io.MultiReader(bytes.NewReader(snaphead.DropLast(head.Bytes(), section)), snapshot), nil
+	}
+	return io.MultiReader(&head, snapshot), nil
+}
