@@ -82,7 +82,9 @@ type backfillResult struct {
 	Seconds     float64 `json:"seconds"` // from then until the consumer had the items of all objects
 	ObjectsPerS float64 `json:"objects_per_s"`
 	CallsPerS   float64 `json:"calls_per_s"`
-	BasePerS    float64 `json:"calls_base_per_s"` // before the deploy
+	BasePerS    float64 `json:"calls_base_per_s"` // the mean of the next two, since a machine's speed drifts
+	BeforePerS  float64 `json:"calls_before_per_s"`
+	AfterPerS   float64 `json:"calls_after_per_s"`
 	Ratio       float64 `json:"calls_ratio"`
 	CPUSeconds  float64 `json:"cpu_seconds"` // of all processes meanwhile, including the calls
 	Errors      int64   `json:"errors"`
@@ -101,7 +103,8 @@ func newBackfillCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "backfill", Short: "Measure how fast a new consumer reaches unloaded objects", Args: cobra.NoArgs,
 		Long: "Gives each object one item, lets it leave the memory, and then deploys a consumer.\n" +
-			"Callers write to 100 other objects meanwhile. Their base rate is that after a deploy without it.",
+			"Callers write to 100 other objects meanwhile. Their base rate is the mean of\n" +
+			"that after a deploy without the consumer, and that after it has reached all objects.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := errors.Join(b.options.validate(3), b.Measured.validate()); err != nil {
 				return err
@@ -118,6 +121,7 @@ func newBackfillCommand() *cobra.Command {
 				{"all reached after", fmt.Sprintf("%12.1f s", b.Seconds)},
 				{"reached during the deploy", fmt.Sprintf("%12d", b.Early)},
 				{"calls a second meanwhile", fmt.Sprintf("%12.0f, %.2f of %.0f", b.CallsPerS, b.Ratio, b.BasePerS)},
+				{"before and afterward", fmt.Sprintf("%12.0f, %.0f", b.BeforePerS, b.AfterPerS)},
 				{"CPU time meanwhile", fmt.Sprintf("%12.1f s", b.CPUSeconds)},
 				{"errors", fmt.Sprintf("%12d", b.Errors)},
 			})
@@ -131,7 +135,7 @@ func newBackfillCommand() *cobra.Command {
 }
 
 func (b *backfill) run(cmd *cobra.Command) (err error) {
-	ctx, cancel := b.bounded(cmd.Context(), b.settle+b.Warmup+b.Duration+time.Duration(b.Groups)*10*time.Millisecond)
+	ctx, cancel := b.bounded(cmd.Context(), b.settle+2*(b.Warmup+b.Duration)+time.Duration(b.Groups)*10*time.Millisecond)
 	defer cancel()
 	b.background = BackgroundBuild{Journals: true}
 	if b.nodes, err = startChildren(ctx, &b.options, cmd.ErrOrStderr()); err != nil {
@@ -148,10 +152,7 @@ func (b *backfill) run(cmd *cobra.Command) (err error) {
 	if err := b.deploy(ctx); err != nil {
 		return err
 	}
-	if err := sleep(ctx, b.Warmup); err != nil {
-		return err
-	}
-	if b.BasePerS, err = b.callsWhile(ctx, func() error { return sleep(ctx, b.Duration) }); err != nil {
+	if b.BeforePerS, err = b.baseRate(ctx); err != nil {
 		return err
 	}
 	b.nodes.background.Exports = true
@@ -165,12 +166,25 @@ func (b *backfill) run(cmd *cobra.Command) (err error) {
 	if b.CallsPerS, err = b.callsWhile(ctx, func() error { return b.awaitExports(ctx) }); err != nil {
 		return err
 	}
-	b.Ratio = b.CallsPerS / max(b.BasePerS, 1)
 	after, err := askAll[Usage](ctx, b.nodes, "End", func(int) any { return true })
+	if err != nil {
+		return err
+	}
 	for i := range after {
 		b.CPUSeconds += (after[i].CPU - before[i].CPU).Seconds()
 	}
+	b.AfterPerS, err = b.baseRate(ctx)
+	b.BasePerS = (b.BeforePerS + b.AfterPerS) / 2
+	b.Ratio = b.CallsPerS / max(b.BasePerS, 1)
 	return err
+}
+
+// baseRate returns the calls a second while nothing else goes on.
+func (b *backfill) baseRate(ctx context.Context) (float64, error) {
+	if err := sleep(ctx, b.Warmup); err != nil {
+		return 0, err
+	}
+	return b.callsWhile(ctx, func() error { return sleep(ctx, b.Duration) })
 }
 
 // deploy restarts one node after another, and then starts the callers.
