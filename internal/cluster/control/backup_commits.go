@@ -12,7 +12,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -66,11 +65,7 @@ func (ctl *Backups) serveCommits(ctx context.Context, selected view.Selection) (
 
 // findCommits looks at the members in memory. One with a lock or a decision is not unloaded.
 func (ctl *Backups) findCommits() (open []coordinator.OpenCommit) {
-	var groups []ident.GroupID
-	ctl.Directory.LoadedIf(func(m *engine.Info) bool {
-		groups = append(groups, m.Group)
-		return false
-	})
+	groups := ctl.Directory.MayHaveCommits()
 	var mu sync.Mutex
 	_ = ctl.Exec.Each(len(groups), commitsAtOnce, func(i int) error { // for a busy member, the other members and the other side remain
 		return ctl.Calls.ReadAnyLedger(groups[i], func(s *rsm.State) {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -54,6 +56,22 @@ func (u *upkeep) leaveCut(m *member) bool {
 		u.proposeTime(m, protocol.Item{Kind: protocol.ItemRequest, Body: terms.Item(nothing.Encode())})
 	}
 	return true
+}
+
+// MayHaveCommits returns, in order, the groups whose members in memory may have a lock or a decision. Only those that sleep
+// are sure to have published what they have applied.
+func (h *Directory) MayHaveCommits() (groups []ident.GroupID) {
+	v := h.members.View()
+	loaded := residency.Loaded[*member](v)
+	v.Close()
+	for _, m := range loaded {
+		l, info := m.applier.Ledger(), m.published()
+		if !info.Asleep || info.Sealed != 0 || l.Errands || l.Holder != (protocol.ID{}) {
+			groups = append(groups, m.spec.Group)
+		}
+	}
+	slices.Sort(groups)
+	return groups
 }
 
 // KeepLongCut makes the node keep the states that were saved for a cut, see package longcut. 0 ends that.
