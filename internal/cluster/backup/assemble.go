@@ -14,7 +14,7 @@ import (
 // keepPatch puts the chunks of the present patch aside, until the whole state that it changes arrives.
 func (c *Chain) keepPatch(g *Group) error {
 	e, wanted := c.wanted[g.ID]
-	if c.wanted != nil && !wanted || c.selects != nil && !c.selects(g) {
+	if (!wanted && c.list.decides(g.ID)) || !c.selected(g) {
 		return nil
 	}
 	uses := e.sums.uses() // none until a list has told them
@@ -75,7 +75,8 @@ type spool struct {
 	key    cipher.Block
 	size   int64
 	chunks map[chunkSum]extent
-	buffer []byte
+	buffer []byte // for get
+	sealed []byte // for put
 }
 
 type extent struct{ offset, size int64 }
@@ -85,7 +86,7 @@ func (s *spool) open(dir string) (err error) {
 		return err
 	}
 	s.linked = os.Remove(s.file.Name()) != nil
-	s.chunks, s.buffer = make(map[chunkSum]extent), make([]byte, maxChunk)
+	s.chunks, s.buffer, s.sealed = make(map[chunkSum]extent), make([]byte, maxChunk), make([]byte, maxChunk)
 	key := make([]byte, 32)
 	rand.Read(key)
 	s.key, err = aes.NewCipher(key)
@@ -102,8 +103,8 @@ func (s *spool) put(dir string, sum chunkSum, chunk []byte) (err error) {
 		err = s.open(dir)
 	}
 	if err == nil {
-		cipher.NewCTR(s.key, sum[:]).XORKeyStream(s.buffer, chunk)
-		_, err = s.file.WriteAt(s.buffer[:len(chunk)], s.size)
+		cipher.NewCTR(s.key, sum[:]).XORKeyStream(s.sealed, chunk)
+		_, err = s.file.WriteAt(s.sealed[:len(chunk)], s.size)
 	}
 	if err != nil {
 		return fmt.Errorf("the restore needs a temporary file: %w: make room in that folder", err)
@@ -113,7 +114,7 @@ func (s *spool) put(dir string, sum chunkSum, chunk []byte) (err error) {
 	return nil
 }
 
-// get returns a chunk, which is valid until the next call of get or put.
+// get returns a chunk, which is valid until the next call of get.
 func (s *spool) get(sum chunkSum) ([]byte, error) {
 	at := s.chunks[sum]
 	chunk := s.buffer[:at.size]

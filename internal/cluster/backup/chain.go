@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -20,19 +21,28 @@ type Chain struct {
 	from    *bufio.Reader
 	present *Reader
 	end     error                   // io.EOF, or io.ErrUnexpectedEOF after damage
-	newest  []Entry                 // set at the end of the newest backup
-	wanted  map[ident.GroupID]Entry // whose states are in earlier backups
+	list    mergedList              // of the files whose end was read
+	merged  *Reader                 // the last of these files
+	wanted  map[ident.GroupID]Entry // the listed groups whose states are in earlier backups
+	ended   bool                    // no other file is read
 	selects func(*Group) bool       // if set, no other states are read
 	spool   spool
 	state   io.Reader // of the present group
+
+	archives  map[string]bool // the names of those that were passed
+	postponed []postponedGroup
 }
 
-// NewChain reads the beginning of the newest backup.
+// NewChain reads the beginning of the newest backup. The error is ErrFuzzy if that cannot be restored by itself.
 func NewChain(from io.Reader) (*Chain, error) {
 	c := &Chain{from: bufio.NewReaderSize(from, 64<<10), end: io.EOF}
+	c.wanted, c.archives = make(map[ident.GroupID]Entry), make(map[string]bool)
 	var err error
 	if c.present, err = c.newReader(); err != nil {
 		return nil, err
+	}
+	if c.present.Head.Fuzzy {
+		return nil, fmt.Errorf("backup %s: %w", c.present.Head.ID, ErrFuzzy)
 	}
 	c.Head, c.state = c.present.Head, c.present
 	return c, nil
@@ -40,7 +50,7 @@ func NewChain(from io.Reader) (*Chain, error) {
 
 func (c *Chain) newReader() (*Reader, error) {
 	r, err := NewReader(c.from)
-	if err == nil && r.format == formatEncrypted {
+	if err == nil && isEnvelope(r.format) {
 		return nil, fmt.Errorf("backup %s: %w", r.Head.ID, ErrEncrypted)
 	}
 	return r, err
@@ -49,56 +59,89 @@ func (c *Chain) newReader() (*Reader, error) {
 // Next goes to the next group of the newest backup, wherever its state is. It returns errors like Reader.Next. The error is
 // ErrNoBase if a backup is missing, or another one is in its place.
 func (c *Chain) Next() (*Group, error) {
-	for {
+	for !c.ended {
 		g, err := c.present.Next()
-		if c.state = c.present; err == nil && c.present.patch {
-			if err := c.keepPatch(g); err != nil {
-				return nil, err
-			}
-			continue
+		if err == nil {
+			g, err = c.take(g)
+		} else {
+			err = c.endFile(err)
 		}
-		if err == nil && c.wanted != nil {
-			now, wanted := c.wanted[g.ID]
-			if now.chunked() {
-				c.state = c.assemble(now)
-			} else if !wanted || now.Index != g.Index {
-				continue
-			}
-			g = &now.Group
-		}
-		entries, listed := c.present.Entries()
-		switch {
-		case errors.Is(err, io.ErrUnexpectedEOF) && listed:
-			c.end = err
-		case !errors.Is(err, io.EOF):
+		if g != nil || err != nil {
 			return g, err
 		}
-		if c.wanted == nil {
-			c.Head.Verdict = c.present.Head.Verdict
-			c.newest, c.wanted = entries, make(map[ident.GroupID]Entry)
-			for _, e := range entries {
-				if e.Place == InBase || e.Place == Patched {
-					c.wanted[e.ID] = e
-				}
-			}
+	}
+	if len(c.postponed) > 0 {
+		return c.nextPostponed(), nil
+	}
+	return nil, c.end
+}
+
+// take decides what becomes of a state in the present file. It returns the group if Read now gives its state.
+func (c *Chain) take(stored *Group) (*Group, error) {
+	c.state = c.present
+	if c.present.patch { // each kind of patch waits for the whole state, and is applied to it below
+		return nil, c.keepPatch(stored)
+	}
+	g := stored
+	if c.list.decides(g.ID) {
+		now, wanted := c.wanted[g.ID]
+		if now.chunked() {
+			c.state = c.assemble(now)
+		} else if !wanted || now.Index != g.Index {
+			return nil, nil
 		}
-		for _, e := range entries {
-			switch now, wanted := c.wanted[e.ID]; {
-			case !wanted:
-			case e.Place == Here && (now.chunked() || now.Index == e.Index):
-				delete(c.wanted, e.ID)
-			case e.chunked() && !now.chunked() && now.Index == e.Index: // release 3 wrote the newer backup
-				e.Group = now.Group
-				c.wanted[e.ID] = e
-			}
-		}
-		if len(c.wanted) == 0 {
-			return nil, c.end
-		}
-		if err := c.nextFile(); err != nil {
-			return nil, err
+		g = &now.Group
+	}
+	if g.Kept {
+		c.archives[g.Name] = true
+	} else if (g.AfterArchive || stored.AfterArchive) && !c.archives[g.Name] && c.selected(g) {
+		return nil, c.postpone(g)
+	}
+	return g, nil
+}
+
+func (c *Chain) selected(g *Group) bool { return c.selects == nil || c.selects(g) }
+
+// endFile handles an error of the present file. If that is its end, it goes on to the next file that is needed.
+func (c *Chain) endFile(err error) error {
+	entries, listed := c.present.Entries()
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF) && c.present.finished:
+		c.end, c.ended = err, !listed
+	case !errors.Is(err, io.EOF):
+		return err
+	}
+	if c.ended {
+		return nil
+	}
+	if c.merged != c.present {
+		c.merge(entries)
+	}
+	if c.ended = c.list.complete && len(c.wanted) == 0; c.ended {
+		return nil
+	}
+	return c.nextFile()
+}
+
+// merge takes the list of the present file, and finds out which states are still wanted.
+func (c *Chain) merge(entries []Entry) {
+	if c.merged == nil {
+		c.Head.Verdict = c.present.Head.Verdict
+	}
+	c.merged = c.present
+	for _, e := range entries {
+		switch now, wanted := c.wanted[e.ID]; {
+		case !c.list.decides(e.ID) && (e.Place == InBase || e.Place == Patched):
+			c.wanted[e.ID] = e
+		case !wanted:
+		case e.Place == Here && (now.chunked() || now.Index == e.Index):
+			delete(c.wanted, e.ID)
+		case e.chunked() && !now.chunked() && now.Index == e.Index: // release 3 wrote the newer backup, or it is a link
+			e.Group = now.Group
+			c.wanted[e.ID] = e
 		}
 	}
+	c.list.add(entries, c.present.Head.ListsAll())
 }
 
 // ErrNoBase is returned if the backup that another one is based on is missing.
@@ -107,17 +150,21 @@ var ErrNoBase = errortable.ErrNoBaseBackup
 func (c *Chain) nextFile() error {
 	from := c.present.Head
 	if from.Base == nil {
-		clear(c.wanted) // so that a caller who goes on after damage reaches the end
+		c.ended = true // so that a caller who goes on after damage reaches the end
 		return fmt.Errorf("backup %s is based on no other, and has not all groups: %w", from.ID, ErrDamaged)
 	}
 	next, err := c.newReader()
+	lacking := "some"
+	if c.list.complete {
+		lacking = strconv.Itoa(len(c.wanted))
+	}
 	switch {
 	case errors.Is(err, ErrNotBackup):
-		return fmt.Errorf("%d groups had not changed since backup %s of %s: %w", len(c.wanted), from.Base.ID, from.Base.Created.Format(TimeFormat), ErrNoBase)
+		return fmt.Errorf("%s groups had not changed since backup %s of %s: %w", lacking, from.Base.ID, from.Base.Created.Format(TimeFormat), ErrNoBase)
 	case err != nil:
 		return err
 	case next.Head.ID != from.Base.ID:
-		return fmt.Errorf("%d groups had not changed since backup %s of %s, and backup %s was given: %w", len(c.wanted), from.Base.ID, from.Base.Created.Format(TimeFormat), next.Head.ID, ErrNoBase)
+		return fmt.Errorf("%s groups had not changed since backup %s of %s, and backup %s was given: %w", lacking, from.Base.ID, from.Base.Created.Format(TimeFormat), next.Head.ID, ErrNoBase)
 	}
 	c.present = next
 	return nil
@@ -129,5 +176,6 @@ const TimeFormat = "2006-01-02 15:04:05 MST"
 // Read reads the state of the present group, like Reader.Read.
 func (c *Chain) Read(p []byte) (int, error) { return c.state.Read(p) }
 
-// Entries returns the list of all groups of the newest backup, and whether it is there. It is after Next has returned io.EOF.
-func (c *Chain) Entries() (all []Entry, complete bool) { return c.newest, c.wanted != nil }
+// Entries returns the list of all groups of the newest backup, also those that a sparse one leaves out, and whether it is
+// complete. It is after Next has returned io.EOF.
+func (c *Chain) Entries() (all []Entry, complete bool) { return c.list.all(), c.list.complete }

@@ -103,7 +103,7 @@ func ReadBase(from io.Reader) (Head, []Entry, error) {
 		return Head{}, nil, err
 	}
 	entries, err := r.base()
-	r.Head.Encrypted = r.format == formatEncrypted
+	r.Head.Encrypted = isEnvelope(r.format)
 	return r.Head, entries, err
 }
 
@@ -130,6 +130,22 @@ func (r *Reader) base() ([]Entry, error) {
 			return nil, err
 		}
 	}
+}
+
+// writeChunks writes a group with its whole state, and keeps the sums of its chunks in the entry.
+func (w *Writer) writeChunks(g Group, state io.Reader) error {
+	if err := w.Begin(g); err != nil {
+		return err
+	}
+	var sums chunkSums
+	if err := newChunker(state).each(func(chunk []byte, sum chunkSum) error {
+		sums = append(sums, sum[:]...)
+		_, err := w.Write(chunk)
+		return err
+	}); err != nil {
+		return errors.Join(err, w.Void())
+	}
+	return w.end(Entry{Group: g, Bytes: w.size, Place: Here, Sum: sumOf(w.state), sums: sums})
 }
 
 // flushChunks is after how many chunks a patch writes a block, also if none has changed. A proxy would end a silent stream.

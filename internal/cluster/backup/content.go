@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +19,22 @@ const (
 	formatWhole     = 1 + iota // all states are whole
 	formatPatched              // large states may have only the chunks that the base lacks
 	formatEncrypted            // another backup is in sealed records
+	formatSparse               // the list may leave out groups that have not changed since the base
+	formatFuzzy                // the states are not those of one cut
+	formatEncryptedSparse
+	formatEncryptedFuzzy
+	newestFormat = formatEncryptedFuzzy
 )
+
+// envelopes has the format of the encrypted form of each other format.
+var envelopes = map[int]int{
+	formatWhole: formatEncrypted, formatPatched: formatEncrypted,
+	formatSparse: formatEncryptedSparse, formatFuzzy: formatEncryptedFuzzy,
+}
+
+func isEnvelope(format int) bool {
+	return format == formatEncrypted || format == formatEncryptedSparse || format == formatEncryptedFuzzy
+}
 
 // Head is the beginning of a backup.
 type Head struct {
@@ -51,13 +67,24 @@ type Head struct {
 	// Processes identifies the processes of the nodes that said how far their logs go.
 	Processes map[ident.NodeID]uint64 `json:"processes,omitempty"`
 	// Program is nil in backups of release 4 and older, in the envelope of an encrypted one, and if it is too large.
-	Program *Program `json:"program,omitempty"`
+	// A sparse backup leaves it out if its base has the same ProgramSum, see FindProgram.
+	Program    *Program `json:"program,omitempty"`
+	ProgramSum string   `json:"program_sum,omitempty"`
+	// Excerpt marks what WriteExcerpt has written: its sender has more of the list.
+	Excerpt bool `json:"excerpt,omitempty"`
 
 	// Verdict is stored at the end of the backup, so a reader sets it only there.
 	Verdict Verdict `json:"-"`
 	// Encrypted follows from the format, and only ReadBase sets it.
 	Encrypted bool `json:"-"`
+	// Sparse follows from the format. It says that the list may leave out groups that have not changed, see ListsAll.
+	Sparse bool `json:"-"`
+	// Fuzzy follows from the format. It marks a base that was made without a cut, and can be restored only with an increment.
+	Fuzzy bool `json:"-"`
 }
+
+// ListsAll reports whether the list has all groups. It needs the verdict.
+func (h *Head) ListsAll() bool { return !h.Sparse || h.Verdict.ListsAll }
 
 // FollowRule is a catalog.FollowRule.
 type FollowRule struct {
@@ -93,6 +120,35 @@ type Verdict struct {
 
 	// Ended is from after the last state was read. Backups of release 7 and older have none.
 	Ended time.Time `json:"ended,omitzero"`
+
+	// ListsAll says that the list of a sparse backup has all groups after all, because the changes were not known.
+	ListsAll bool `json:"lists_all,omitempty"`
+	// Marks and Totals are nil in a backup of selected groups, and before cluster version 8.
+	Marks  *Marks  `json:"marks,omitempty"`
+	Totals *Totals `json:"totals,omitempty"`
+}
+
+// Marks say from where on the next backup asks for changes.
+type Marks struct {
+	Journals map[ident.NodeID]Position `json:"journals,omitempty"`
+	// Catalog and Index identify the state of the catalog. A recovered catalog has another GroupID.
+	Catalog ident.GroupID `json:"catalog"`
+	Index   uint64        `json:"index"`
+	// Pauses is a hash of the records that pause effects. They decide Group.EffectsPaused, but are no part of a group's record.
+	Pauses string `json:"pauses,omitempty"`
+}
+
+// A Position is a moment in the journal of a node's process.
+type Position struct {
+	Boot   uint64 `json:"boot"`
+	Number uint64 `json:"number"`
+}
+
+// Totals are the counts of view.Backup, which a sparse list does not show.
+type Totals struct {
+	Groups    int   `json:"groups"`
+	Unchanged int   `json:"unchanged"`
+	Bytes     int64 `json:"bytes"`
 }
 
 // SameSeries reports whether two backups are of the same groups and the same history, so that the newer one supersedes the other.
@@ -142,6 +198,15 @@ type Group struct {
 	EffectsPaused bool `json:"effects_paused,omitempty"`
 	// Unused are the names of groups that nobody had used. They have all but their names in common, and no state. Name is the first.
 	Unused []string `json:"unused,omitempty"`
+	// Unsettled says that the next backup must read the group, even if no journal names it.
+	Unsettled bool `json:"unsettled,omitempty"`
+	// AfterArchive says that an archive has the same name. A restore must add that first, although an older file may have it.
+	AfterArchive bool `json:"after_archive,omitempty"`
+
+	// Steady says that a majority of the members has run since the base, so the indexes of the base are those of the same log.
+	Steady bool `json:"-"`
+	// Uncommitted is set by a Source that has read entries which may never be committed.
+	Uncommitted bool `json:"-"`
 
 	packed *packedNames // in place of Unused, see AddUnused
 }
@@ -169,6 +234,8 @@ const (
 	Missing Place = "missing" // nowhere, since it could not be read
 	Removed Place = "removed" // the base has it, but the group has gone since
 	Unused  Place = "unused"  // there is none: nobody had used these groups
+	// Hidden has names in Group.Unused that no longer belong to unused groups. Only sparse lists have it.
+	Hidden Place = "hidden"
 )
 
 // Entry is a group in the list at the end of a backup, as it was then. Its configuration may be newer than that in the base.
@@ -181,8 +248,26 @@ type Entry struct {
 	Error string `json:"error,omitempty"` // why the state is missing
 	// Chunks counts the sums of chunks that the backup has for the state.
 	Chunks int `json:"chunks,omitempty"`
+	// SavedAt is the index of a large state that was saved for the cut, see StateIndex.
+	SavedAt uint64 `json:"saved_at,omitempty"`
 
 	sums chunkSums
+}
+
+// StateIndex returns the index of the last log entry in a large state, or 0 if that is unknown or may not be committed.
+// Unlike Index, it is also known for a state that was saved for the cut.
+func (e *Entry) StateIndex() uint64 { return cmp.Or(e.Index, e.SavedAt) }
+
+// hasState reports whether the backup or one of its ancestors has the state.
+func (e *Entry) hasState() bool { return e.Place == Here || e.Place == InBase || e.Place == Patched }
+
+// patchable reports whether the next backup may write only a part of the state.
+func (e *Entry) patchable() bool { return e.hasState() && !e.Kept && e.Bytes >= smallState }
+
+// inBase returns the entry of a later backup, in which the state is the same.
+func (e Entry) inBase(g Group) Entry {
+	e.Group, e.Place = g, InBase
+	return e
 }
 
 // chunked reports whether the state must be assembled from chunks.
@@ -224,7 +309,7 @@ var lineBytes = len(firstLine(formatWhole, zeroID))
 
 // parseFirstLine returns format 0 for a line that is not known.
 func parseFirstLine(line []byte) (format int, id string) {
-	for format := formatWhole; format <= formatEncrypted && len(line) == lineBytes; format++ {
+	for format := formatWhole; format <= newestFormat && len(line) == lineBytes; format++ {
 		if id := string(line[lineBytes-len(zeroID)-1 : lineBytes-1]); string(line) == firstLine(format, id) {
 			return format, id
 		}
@@ -268,6 +353,10 @@ const (
 
 // ErrNotBackup is returned for a file that is not a backup, or has a newer format.
 var ErrNotBackup = errortable.ErrNotBackup
+
+// ErrFuzzy is returned for a base of a continuous backup that is given without an increment.
+var ErrFuzzy = fmt.Errorf("it is a base of a continuous backup, and is consistent only together with an increment: "+
+	"give one of the increments that build on it: %w", ErrNoBase)
 
 // ErrRestoring is returned instead of a backup of a fleet that has only a part of its groups back.
 var ErrRestoring = errors.New("the fleet is being restored")
@@ -317,6 +406,9 @@ func Describe(h Head, entries []Entry) view.Backup {
 			v.Groups++
 			v.Bytes += e.Bytes
 		}
+	}
+	if t := h.Verdict.Totals; t != nil && !h.ListsAll() {
+		v.Groups, v.Unchanged, v.Bytes = t.Groups, t.Unchanged, t.Bytes
 	}
 	return v
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/sha256"
@@ -10,11 +11,14 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 )
 
 const (
 	// parallelReads is how many states are read at once. It is low, so that callers of the groups notice nothing.
 	parallelReads = 8
+	// parallelLinkReads is higher, so that the Source can fetch small states in batches.
+	parallelLinkReads = 128
 	// smallState is the size up to which states wait in memory. Larger ones are copied while they are read, one at a time.
 	smallState = 1 << 20
 	// tries is how often a state is read if that ends halfway.
@@ -29,28 +33,49 @@ var ErrGone = errors.New("the group has gone")
 // it changes g.
 type Source func(ctx context.Context, g *Group, use func(state io.Reader) error) error
 
-// Create writes the states of groups. Index is 0, or the last index of a log that has not gone back in time since base. If the group
-// was at the same index there, its state is not read, and the backup refers to the base. It does so too if the state is read and equal.
-// Kept states must be the first, and are always read.
-//
-// A group whose state cannot be read is listed as missing. The error is that of ctx or of the writer.
+// A Job says which states a backup writes.
+type Job struct {
+	// Groups are those that may have changed. Index is 0, or the last index of a log that has not gone back in time since
+	// the base. If the group was at the same index there, its state is not read, and the backup refers to the base. It does
+	// so too if the state is read and equal. Kept states must be the first, and are always written.
+	Groups []Group
+	// Base has what is known of the list of the base. It may lack any group, which is then written in full.
+	Base []Entry
+	Read Source
+
+	// Sparse says that the groups outside of Groups are unchanged, except for those in Removed. Otherwise they are gone.
+	Sparse  bool
+	Removed []ident.GroupID
+	// Link says that the caller keeps the list in memory for the next backup. The file then has only what a restore needs.
+	Link bool
+}
+
+// Create writes the states of all groups, see Job.
 func Create(ctx context.Context, x *scheduler.Scope, w *Writer, groups []Group, base []Entry, read Source) error {
-	known := make(map[ident.GroupID]Entry, len(base))
-	for _, e := range base {
-		if e.Place == Here || e.Place == InBase || e.Place == Patched {
-			if w.format != formatPatched {
+	_, err := Job{Groups: groups, Base: base, Read: read}.Run(ctx, x, w)
+	return err
+}
+
+// Run writes the states. A group whose state cannot be read is listed as missing. The error is that of ctx or of the writer.
+// For a link, it returns the entries of the unchanged large states, which the next backup needs and the list lacks.
+func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted []Entry, _ error) {
+	known := make(map[ident.GroupID]Entry, len(j.Base))
+	for _, e := range j.Base {
+		if e.hasState() {
+			if w.format != formatPatched && w.format != formatSparse {
 				e.sums = nil
 			}
 			known[e.ID] = e
 		}
 	}
-	c := &creation{exec: x, w: w, read: read, writing: scheduler.NewLock(), base: make(map[ident.GroupID]Entry)}
+	w.fewSums = j.Link
+	c := &creation{Job: j, exec: x, w: w, writing: scheduler.NewLock(), base: make(map[ident.GroupID]Entry)}
 	var changed []Group
-	for _, g := range groups {
+	for _, g := range j.Groups {
 		e, had := known[g.ID]
 		delete(known, g.ID)
 		if had && !g.Kept && g.Index != 0 && g.Index == e.Index {
-			w.List(Entry{Group: g, Bytes: e.Bytes, Place: InBase, Sum: e.Sum, sums: e.sums})
+			w.List(e.inBase(g))
 		} else {
 			changed = append(changed, g)
 			if had && !g.Kept {
@@ -58,9 +83,19 @@ func Create(ctx context.Context, x *scheduler.Scope, w *Writer, groups []Group, 
 			}
 		}
 	}
-	for _, e := range base {
-		if _, gone := known[e.ID]; gone {
-			w.List(Entry{Group: e.Group, Place: Removed})
+	for _, id := range j.Removed {
+		w.List(removal(id, known[id].Group))
+		delete(known, id)
+	}
+	for _, listed := range j.Base {
+		switch e, left := known[listed.ID]; {
+		case !left:
+		case !j.Sparse:
+			w.List(removal(e.ID, e.Group))
+		case e.patchable() && j.Link:
+			unlisted = append(unlisted, e.inBase(e.Group))
+		case e.patchable():
+			w.List(e.inBase(e.Group))
 		}
 	}
 	// Kept states come first. When they are restored, no group has their names yet.
@@ -68,25 +103,36 @@ func Create(ctx context.Context, x *scheduler.Scope, w *Writer, groups []Group, 
 	if first < 0 {
 		first = len(changed)
 	}
+	parallel := parallelReads
+	if j.Link {
+		parallel = parallelLinkReads
+	}
 	for _, part := range [][]Group{changed[:first], changed[first:]} {
-		if err := x.Each(len(part), parallelReads, func(i int) error { return c.add(ctx, part[i]) }); err != nil {
-			return err
+		if err := x.Each(len(part), parallel, func(i int) error { return c.add(ctx, part[i]) }); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return unlisted, nil
+}
+
+// removal returns the entry of a group that is gone. was describes it, and may be zero.
+func removal(id ident.GroupID, was Group) Entry {
+	was.ID, was.Unsettled = id, false
+	return Entry{Group: was, Place: Removed}
 }
 
 type creation struct {
+	Job
 	exec    *scheduler.Scope
 	w       *Writer
-	writing scheduler.Lock // for w
-	read    Source
+	writing scheduler.Lock          // for w
 	base    map[ident.GroupID]Entry // of the groups that are read, and may be unchanged
 }
 
 // add writes a group, or lists it as missing.
 func (c *creation) add(ctx context.Context, g Group) error {
 	var err error
+	asked := g
 	for range tries {
 		began := false
 		if err = c.copy(ctx, &g, &began); err == nil || !began || ctx.Err() != nil {
@@ -100,8 +146,12 @@ func (c *creation) add(ctx context.Context, g Group) error {
 		return err
 	}
 	defer c.writing.Unlock()
-	if err != nil && !errors.Is(err, ErrGone) {
+	gone := errors.Is(err, ErrGone)
+	if err != nil && !gone {
 		c.w.List(Entry{Group: g, Place: Missing, Error: err.Error()})
+	}
+	if c.Sparse && (gone || g.ID != asked.ID) { // or an older file would bring it back
+		c.w.List(removal(asked.ID, asked))
 	}
 	return c.w.err
 }
@@ -110,7 +160,7 @@ func (c *creation) add(ctx context.Context, g Group) error {
 func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 	var small []byte
 	var unchanged bool
-	if err := c.read(ctx, g, func(state io.Reader) (err error) {
+	if err := c.Read(ctx, g, func(state io.Reader) (err error) {
 		*began = true
 		small, err = io.ReadAll(io.LimitReader(state, smallState))
 		if before := c.base[g.ID]; err == nil && before.Sum != "" && before.Index == g.Index {
@@ -127,18 +177,31 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 	}
 	defer c.writing.Unlock()
 	if before := c.base[g.ID]; unchanged {
-		c.w.List(Entry{Group: *g, Bytes: before.Bytes, Place: InBase, Sum: before.Sum, sums: before.sums})
+		c.w.List(before.inBase(*g))
 		return nil
 	}
 	if len(small) < smallState {
 		return c.write(g, bytes.NewReader(small))
 	}
-	return c.read(ctx, g, func(state io.Reader) error { // again, since it may have waited for long
-		if base := c.base[g.ID].sums; len(base) > 0 {
-			return c.w.writePatch(*g, state, base)
-		}
-		return c.write(g, state)
-	})
+	// It is read again, since it may have waited for long.
+	return c.Read(ctx, g, func(state io.Reader) error { return c.writeLarge(g, state) })
+}
+
+// writeLarge writes a large state, or the chunks of it that the base lacks.
+func (c *creation) writeLarge(g *Group, state io.Reader) (err error) {
+	in := bufio.NewReader(state)
+	index := snaphead.IndexOf(in)
+	if base := c.base[g.ID].sums; len(base) > 0 {
+		err = c.w.writePatch(*g, in, base)
+	} else if c.Link {
+		err = c.w.writeChunks(*g, in)
+	} else {
+		err = c.write(g, in)
+	}
+	if err == nil && g.Index == 0 && !g.Uncommitted {
+		c.w.entries[len(c.w.entries)-1].SavedAt = index
+	}
+	return err
 }
 
 func (c *creation) write(g *Group, state io.Reader) error {

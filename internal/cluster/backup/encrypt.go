@@ -40,7 +40,7 @@ func encrypt(to io.Writer, seal Cipher, plain io.Reader) error {
 	if err != nil {
 		return err
 	}
-	w, err := newWriter(to, r.Head, formatEncrypted)
+	w, err := newWriter(to, r.Head, cmp.Or(envelopes[r.format], formatEncrypted))
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func Decrypt(from io.Reader, open Cipher) io.Reader {
 	var r *Reader
 	line, err := in.Peek(lineBytes)
 	if err == nil || err == io.EOF {
-		if format, _ := parseFirstLine(line); format != formatEncrypted {
+		if format, _ := parseFirstLine(line); !isEnvelope(format) {
 			return in
 		}
 		r, err = NewReader(in)

@@ -45,15 +45,16 @@ func Files(in Storage, given ...string) ([]string, error) {
 	if len(chain) != 1 {
 		return nil, fmt.Errorf("%d of the files are the newest of a backup, and not one: give one backup, and those that it is based on", len(chain))
 	}
+	others := &finder{in: in, heads: heads, paths: make(map[string]string), unseen: given, unlisted: given}
 	for h := heads[chain[0]]; h.Base != nil; {
-		path, next, err := find(in, h.Base.ID, given, heads)
+		path, err := others.find(h.Base.ID)
 		if err != nil {
 			return nil, err
 		}
 		if path == "" || slices.Contains(chain, path) {
 			return nil, fmt.Errorf("%s has only what changed since backup %s of %s: put that file into the same folder, or give it too: %w", chain[len(chain)-1], h.Base.ID, h.Base.Created.Format(TimeFormat), ErrNoBase)
 		}
-		chain, h = append(chain, path), next
+		chain, h = append(chain, path), heads[path]
 	}
 	if len(chain) < len(given) {
 		return nil, fmt.Errorf("only %d of the %d files belong to the backup in %s: give one backup", len(chain), len(given), chain[0])
@@ -75,38 +76,48 @@ func ReadHead(in Storage, path string) (Head, error) {
 	return r.Head, nil
 }
 
-// find looks for the backup with an ID, first in the given files, then in their folders. It adds the heads that it reads to heads.
-func find(in Storage, id string, given []string, heads map[string]Head) (path string, h Head, err error) {
-	var unread error
-	among := func(paths []string) bool {
-		for _, path = range paths {
-			if _, known := heads[path]; !known {
-				if heads[path], err = ReadHead(in, path); err != nil && !notUnderstood(err) && !errors.Is(err, fs.ErrPermission) {
-					unread = err
-				}
+// finder looks for backups, first in the given files, then in their folders. It reads each head and each folder only once.
+type finder struct {
+	in       Storage
+	heads    map[string]Head   // by path
+	paths    map[string]string // by ID
+	unseen   []string          // paths
+	unlisted []string          // given files whose folders were not listed
+	unread   error
+}
+
+// find returns the path of the backup with an ID, or "".
+func (f *finder) find(id string) (_ string, err error) {
+	for f.paths[id] == "" {
+		switch {
+		case len(f.unseen) > 0:
+			f.see(f.unseen[0])
+			f.unseen = f.unseen[1:]
+		case len(f.unlisted) > 0:
+			if f.unseen, err = f.in.Beside(f.unlisted[0]); err != nil {
+				return "", err
 			}
-			if h = heads[path]; h.ID == id {
-				return true
-			}
-		}
-		return false
-	}
-	if among(given) {
-		return path, h, nil
-	}
-	for _, file := range given {
-		others, err := in.Beside(file)
-		if err != nil {
-			return "", Head{}, err
-		}
-		if among(others) {
-			return path, h, nil
+			f.unlisted = f.unlisted[1:]
+		case f.unread != nil:
+			return "", fmt.Errorf("look for backup %s, which this one is based on: %w", id, f.unread)
+		default:
+			return "", nil
 		}
 	}
-	if unread != nil {
-		unread = fmt.Errorf("look for backup %s, which this one is based on: %w", id, unread)
+	return f.paths[id], nil
+}
+
+func (f *finder) see(path string) {
+	if _, known := f.heads[path]; !known {
+		var err error
+		f.heads[path], err = ReadHead(f.in, path)
+		if err != nil && !notUnderstood(err) && !errors.Is(err, fs.ErrPermission) {
+			f.unread = err
+		}
 	}
-	return "", Head{}, unread
+	if id := f.heads[path].ID; id != "" && f.paths[id] == "" {
+		f.paths[id] = path
+	}
 }
 
 // notUnderstood reports whether an error is about the bytes of a file, and not about reading them.

@@ -8,22 +8,6 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
-// A Parent is what an increment must know of the backup that it is based on. It never changes, so it can have several
-// children, also after a failed one.
-type Parent struct {
-	Head    Head
-	Entries []Entry
-}
-
-// ReadParent reads a backup to its end. It needs no key for an encrypted one.
-func ReadParent(from io.Reader) (*Parent, error) {
-	head, entries, err := ReadBase(from)
-	if err != nil {
-		return nil, err
-	}
-	return &Parent{Head: head, Entries: entries}, nil
-}
-
 // A LinkWriter writes one file of a continuous backup, with the given ID: an increment on a parent, or a base if that
 // is nil. A base and an increment may be written at the same time.
 type LinkWriter func(ctx context.Context, w io.Writer, id string, on *Parent) (Link, error)

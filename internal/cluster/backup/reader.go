@@ -73,6 +73,8 @@ func NewReader(from io.Reader) (*Reader, error) {
 	if r.Head, err = decode[Head](b); err != nil || r.Head.ID != id {
 		return nil, fmt.Errorf("%w: its first record does not belong to backup %s: %v", ErrNotBackup, id, err)
 	}
+	r.Head.Sparse = r.format == formatSparse || r.format == formatEncryptedSparse
+	r.Head.Fuzzy = r.format == formatFuzzy || r.format == formatEncryptedFuzzy
 	return r, nil
 }
 

@@ -36,6 +36,8 @@ type Writer struct {
 	err     error
 	head    []byte // the first line and the first block
 	held    *held  // see Hold
+	// fewSums leaves out the sums of chunks that a restore does not need, see Job.Link.
+	fewSums bool
 
 	group   *Group // that is open
 	size    int64
@@ -45,14 +47,19 @@ type Writer struct {
 }
 
 // NewWriter begins a backup.
-func NewWriter(to io.Writer, head Head) (*Writer, error) { return newWriter(to, head, formatWhole) }
+func NewWriter(to io.Writer, head Head) (*Writer, error) { return NewWriterOn(to, head, nil) }
 
 // NewWriterOn begins a backup in which Create leaves out the chunks of a base, see ReadBase.
 func NewWriterOn(to io.Writer, head Head, base []Entry) (*Writer, error) {
-	if slices.ContainsFunc(base, func(e Entry) bool { return len(e.sums) > 0 }) {
+	switch {
+	case head.Fuzzy:
+		return newWriter(to, head, formatFuzzy)
+	case head.Sparse:
+		return newWriter(to, head, formatSparse)
+	case slices.ContainsFunc(base, func(e Entry) bool { return len(e.sums) > 0 }):
 		return newWriter(to, head, formatPatched)
 	}
-	return NewWriter(to, head)
+	return newWriter(to, head, formatWhole)
 }
 
 func newWriter(to io.Writer, head Head, format int) (*Writer, error) {
@@ -60,7 +67,7 @@ func newWriter(to io.Writer, head Head, format int) (*Writer, error) {
 		return nil, fmt.Errorf("backup: the id %q is not sixteen digits long", head.ID)
 	}
 	// Anybody can read an envelope, and the names of fields and the states of new groups are part of what it protects.
-	if program, _ := json.Marshal(head.Program); format == formatEncrypted || len(program) > maxProgram {
+	if program, _ := json.Marshal(head.Program); isEnvelope(format) || len(program) > maxProgram {
 		head.Program = nil
 	}
 	line := []byte(firstLine(format, head.ID))
@@ -195,18 +202,25 @@ func (w *Writer) Close() ([]Entry, error) {
 	w.release()
 	slices.SortStableFunc(w.entries, func(a, b Entry) int { return cmp.Compare(a.Name, b.Name) })
 	for _, e := range w.entries {
-		for some := range slices.Chunk(e.sums, maxState) {
+		for some := range slices.Chunk(w.storedSums(&e), maxState) {
 			w.json(kindGroup, groupRecord{Group: Group{ID: e.ID}, Sums: some})
 		}
 	}
 	for _, e := range w.entries {
-		e.Chunks, e.Group.Unused = e.sums.count(), e.unusedNames()
+		e.Chunks, e.Group.Unused = w.storedSums(&e).count(), e.unusedNames()
 		w.json(kindEntry, e)
 	}
 	w.flush()
 	w.json(kindEnd, end{Entries: len(w.entries), Bytes: w.written, SHA256: hex.EncodeToString(w.sum.Sum(nil)), Verdict: w.Verdict})
 	w.flush()
 	return w.entries, w.err
+}
+
+func (w *Writer) storedSums(e *Entry) chunkSums {
+	if w.fewSums && e.Place != Patched {
+		return nil
+	}
+	return e.sums
 }
 
 // Fail ends a backup that cannot be finished, so that its readers learn why.
