@@ -104,10 +104,9 @@ func (r *restoration) next(ctx context.Context) (more bool, err error) {
 		return true, r.unreadable(err)
 	}
 	state := &source{Reader: bytes.NewReader(small)}
-	switch {
-	case len(small) < smallState && !g.Kept: // a kept state comes before the group that has its name now
+	if len(small) < smallState {
 		unlock()
-	case len(small) == smallState:
+	} else {
 		state.Reader = io.MultiReader(state.Reader, r.from)
 	}
 	err = r.add(ctx, g, state)

@@ -397,7 +397,11 @@ func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.G
 		return err
 	}
 	labels := LabelsOf(&group.Placement{Require: g.Require, PreferLeader: g.PreferLeader})
-	err := ctl.groups.AddWithState(ctx, AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Labels: labels, Config: g.Config, Recovered: how, Keep: g.Kept, Keys: keys}, state)
+	r := AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Labels: labels, Config: g.Config, Recovered: how, Keep: g.Kept, Keys: keys}
+	if g.Kept {
+		return ctl.addArchive(ctx, r, state)
+	}
+	err := ctl.groups.AddWithState(ctx, r, state)
 	if errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrBothEnded) {
 		there, e := ctl.Router.GroupNow(ctx, name)
 		if e == nil && there.Recovered == how && !there.MayLackState {
@@ -405,6 +409,23 @@ func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.G
 		}
 	}
 	return err
+}
+
+// addArchive adds an archive, also if the group that has its name now was restored first. The catalog accepts a taken
+// name from a group that names its owner. That owner stays, because an archive never serves.
+func (ctl *Restores) addArchive(ctx context.Context, r AddRequest, state io.Reader) error {
+	unread := &peeked{Reader: state}
+	for {
+		err := ctl.groups.addWithState(ctx, r, unread, func() error { return nil })
+		if !errors.Is(err, catalog.ErrGroupExists) || unread.begun.Load() {
+			return err
+		}
+		owner, failure := ctl.Router.GroupNow(ctx, r.Name)
+		if failure != nil || owner.ID == r.Replaces {
+			return err
+		}
+		r.Replaces = owner.ID
+	}
 }
 
 // makeRoom removes a group that nobody has used yet, since it has no state to lose. Programs add their groups when they start, also in a
