@@ -15,7 +15,7 @@ import (
 type Chain struct {
 	// Head is the beginning of the newest backup.
 	Head Head
-	// TempDir is where the changed chunks of large states wait for their base. Default: os.TempDir.
+	// TempDir is where the changed chunks and rows of large states wait for their base. Default: os.TempDir.
 	TempDir string
 
 	from    *bufio.Reader
@@ -27,6 +27,7 @@ type Chain struct {
 	ended   bool                    // no other file is read
 	selects func(*Group) bool       // if set, no other states are read
 	spool   spool
+	rows    map[ident.GroupID]rowPatches
 	state   io.Reader // of the present group
 
 	archives  map[string]bool // the names of those that were passed
@@ -37,6 +38,7 @@ type Chain struct {
 func NewChain(from io.Reader) (*Chain, error) {
 	c := &Chain{from: bufio.NewReaderSize(from, 64<<10), end: io.EOF}
 	c.wanted, c.archives = make(map[ident.GroupID]Entry), make(map[string]bool)
+	c.rows = make(map[ident.GroupID]rowPatches)
 	var err error
 	if c.present, err = c.newReader(); err != nil {
 		return nil, err
@@ -79,7 +81,9 @@ func (c *Chain) Next() (*Group, error) {
 // take decides what becomes of a state in the present file. It returns the group if Read now gives its state.
 func (c *Chain) take(stored *Group) (*Group, error) {
 	c.state = c.present
-	if c.present.patch { // each kind of patch waits for the whole state, and is applied to it below
+	if c.present.rowPatch { // each kind of patch waits for the whole state, and is applied to it below
+		return nil, c.keepRows(stored)
+	} else if c.present.patch {
 		return nil, c.keepPatch(stored)
 	}
 	g := stored
@@ -87,10 +91,10 @@ func (c *Chain) take(stored *Group) (*Group, error) {
 		now, wanted := c.wanted[g.ID]
 		if now.chunked() {
 			c.state = c.assemble(now)
-		} else if !wanted || now.Index != g.Index {
+		} else if !wanted || !now.restsOn(g.Index) {
 			return nil, nil
 		}
-		g = &now.Group
+		g, c.state = &now.Group, c.withRows(g)
 	}
 	if g.Kept {
 		c.archives[g.Name] = true
@@ -131,12 +135,14 @@ func (c *Chain) merge(entries []Entry) {
 	c.merged = c.present
 	for _, e := range entries {
 		switch now, wanted := c.wanted[e.ID]; {
+		case e.Place == RowsPatched:
+			c.wantBeneath(e)
 		case !c.list.decides(e.ID) && (e.Place == InBase || e.Place == Patched):
 			c.wanted[e.ID] = e
 		case !wanted:
-		case e.Place == Here && (now.chunked() || now.Index == e.Index):
+		case e.Place == Here && (now.chunked() || now.restsOn(e.Index)):
 			delete(c.wanted, e.ID)
-		case e.chunked() && !now.chunked() && now.Index == e.Index: // release 3 wrote the newer backup, or it is a link
+		case e.chunked() && !now.chunked() && now.restsOn(e.Index): // release 3 wrote the newer backup, or it is a link
 			e.Group = now.Group
 			c.wanted[e.ID] = e
 		}

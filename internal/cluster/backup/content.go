@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
 )
 
 // The formats. A backup has the lowest one that can express it, so that older programs read as many as possible.
@@ -207,6 +208,8 @@ type Group struct {
 	Steady bool `json:"-"`
 	// Uncommitted is set by a Source that has read entries which may never be committed.
 	Uncommitted bool `json:"-"`
+	// PatchFrom asks a Source for a patch that leads from these rows to the state. It fails if it has none.
+	PatchFrom rowpatch.Digest `json:"-"`
 
 	packed *packedNames // in place of Unused, see AddUnused
 }
@@ -216,6 +219,8 @@ type groupRecord struct {
 	Group
 	// Patch says that only the chunks follow that the base lacks.
 	Patch bool `json:"patch,omitempty"`
+	// RowPatch says that a patch of package rowpatch follows.
+	RowPatch bool `json:"row_patch,omitempty"`
 	// Sums continues the sums of the chunks of the group with this ID. No state follows. They have no kind of their own, so that
 	// release 3 skips them in a list.
 	Sums chunkSums `json:"sums,omitempty"`
@@ -236,6 +241,8 @@ const (
 	Unused  Place = "unused"  // there is none: nobody had used these groups
 	// Hidden has names in Group.Unused that no longer belong to unused groups. Only sparse lists have it.
 	Hidden Place = "hidden"
+	// RowsPatched says that the changed rows are in this backup, and the others in earlier ones. Only sparse lists have it.
+	RowsPatched Place = "rows"
 )
 
 // Entry is a group in the list at the end of a backup, as it was then. Its configuration may be newer than that in the base.
@@ -250,6 +257,8 @@ type Entry struct {
 	Chunks int `json:"chunks,omitempty"`
 	// SavedAt is the index of a large state that was saved for the cut, see StateIndex.
 	SavedAt uint64 `json:"saved_at,omitempty"`
+	// Rows identifies large tables on which a patch can build. After such a patch, Bytes counts only the rows, and Sum is empty.
+	Rows rowpatch.Digest `json:"rows,omitempty"`
 
 	sums chunkSums
 }
@@ -259,7 +268,9 @@ type Entry struct {
 func (e *Entry) StateIndex() uint64 { return cmp.Or(e.Index, e.SavedAt) }
 
 // hasState reports whether the backup or one of its ancestors has the state.
-func (e *Entry) hasState() bool { return e.Place == Here || e.Place == InBase || e.Place == Patched }
+func (e *Entry) hasState() bool {
+	return e.Place == Here || e.Place == InBase || e.Place == Patched || e.Place == RowsPatched
+}
 
 // patchable reports whether the next backup may write only a part of the state.
 func (e *Entry) patchable() bool { return e.hasState() && !e.Kept && e.Bytes >= smallState }
@@ -402,7 +413,7 @@ func Describe(h Head, entries []Entry) view.Backup {
 		case InBase:
 			v.Unchanged++
 			fallthrough
-		case Here, Patched:
+		case Here, Patched, RowsPatched:
 			v.Groups++
 			v.Bytes += e.Bytes
 		}

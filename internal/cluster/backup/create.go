@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 )
 
@@ -131,6 +132,9 @@ type creation struct {
 
 // add writes a group, or lists it as missing.
 func (c *creation) add(ctx context.Context, g Group) error {
+	if c.copyRows(ctx, g) {
+		return nil
+	}
 	var err error
 	asked := g
 	for range tries {
@@ -189,7 +193,8 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 
 // writeLarge writes a large state, or the chunks of it that the base lacks.
 func (c *creation) writeLarge(g *Group, state io.Reader) (err error) {
-	in := bufio.NewReader(state)
+	measured := rowpatch.Measure(state)
+	in := bufio.NewReader(measured)
 	index := snaphead.IndexOf(in)
 	if base := c.base[g.ID].sums; len(base) > 0 {
 		err = c.w.writePatch(*g, in, base)
@@ -197,6 +202,9 @@ func (c *creation) writeLarge(g *Group, state io.Reader) (err error) {
 		err = c.w.writeChunks(*g, in)
 	} else {
 		err = c.write(g, in)
+	}
+	if err == nil {
+		c.w.entries[len(c.w.entries)-1].Rows = measured.Digest()
 	}
 	if err == nil && g.Index == 0 && !g.Uncommitted {
 		c.w.entries[len(c.w.entries)-1].SavedAt = index

@@ -107,7 +107,7 @@ func (p *Parent) Count(list []Entry, used, unused int) Totals {
 		case Missing:
 			t.Groups--
 			t.Unchanged--
-		case Here, Patched:
+		case Here, Patched, RowsPatched:
 			t.Unchanged--
 		}
 	}

@@ -35,7 +35,8 @@ type Reader struct {
 	records []byte // of the present block, that are not read yet
 
 	group    *Group // whose state is being read
-	patch    bool   // that state has only some chunks
+	patch    bool   // that state has only some chunks or rows
+	rowPatch bool
 	last     string // name of the last group that began
 	size     int64
 	crc      uint32
@@ -106,7 +107,8 @@ func (r *Reader) Next() (*Group, error) {
 				return nil, r.damaged("%v", err)
 			}
 			if len(g.Sums) == 0 {
-				r.group, r.patch, r.last, r.size, r.crc = &g.Group, g.Patch, g.Name, 0, 0
+				r.group, r.last, r.size, r.crc = &g.Group, g.Name, 0, 0
+				r.patch, r.rowPatch = g.Patch || g.RowPatch, g.RowPatch
 				return r.group, nil
 			}
 			if err := r.addSums(g.ID, g.Sums); err != nil {

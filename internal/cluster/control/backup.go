@@ -274,6 +274,7 @@ func (ctl *Backups) logEnds(ctx context.Context) logEnds {
 
 // LogEnds answers OpLogEnds.
 func (ctl *Backups) LogEnds(ctx context.Context) (map[ident.GroupID]engine.LogEnd, error) {
+	ctl.Snapshots.RememberChangedKeys() // every backup asks before it reads a state
 	ends, err := ctl.Directory.LogEnds(ctx)
 	if err == nil {
 		ends[noGroup] = engine.LogEnd{Boot: ctl.Boot, Full: ctl.Health.DiskFull(ctl.ID)}

@@ -123,6 +123,9 @@ func (ctl *Cuts) mayBackUp(ctx context.Context) bool {
 func (s *states) atCut(number uint64) backup.Source {
 	s.cut = number
 	return func(ctx context.Context, g *backup.Group, use func(io.Reader) error) error {
+		if g.PatchFrom != "" {
+			return s.readPatch(ctx, g, use)
+		}
 		id, lost := g.ID, false
 		err := s.read(ctx, g, func(present io.Reader) error {
 			state, saved, newest, err := backupcut.AtCut(&pacedState{ctx: ctx, ctl: s.States, state: present}, number)

@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
@@ -45,6 +46,7 @@ type StateHead struct {
 	Epoch  uint64
 	Boot   uint64 `msgpack:",omitempty"` // of the sender
 	Saved  bool   `msgpack:",omitempty"` // the node has kept the state for readRequest.Cut. Its index is not known
+	Patch  bool   `msgpack:",omitempty"` // the stream is the patch that readRequest.PatchFrom asks for
 }
 
 // stateHeader is how many bytes that are zero distinguish a StateHead from the header of a snapshot, which has a group there.
@@ -138,6 +140,8 @@ type readRequest struct {
 	Closed uint64
 	// Cut is the number of the backup that asks. The node sends the state that it has kept for that, if any.
 	Cut uint64 `msgpack:",omitempty"`
+	// PatchFrom asks only for the rows that differ from those with this digest, see package rowpatch.
+	PatchFrom rowpatch.Digest `msgpack:",omitempty"`
 }
 
 // ReadState reads the whole state of a group, and passes it to use as a stream: at one index, with everything that was acknowledged
@@ -210,10 +214,14 @@ func (ctl *States) serveRead(ctx context.Context, to ident.NodeID, r readRequest
 		head, state, err = ctl.fence(ctx, r)
 	} else if ctl.Retired.Has(r.Group) {
 		return fmt.Errorf("the group was replaced or removed: %w", group.ErrNoMember)
+	} else if r.PatchFrom != "" {
+		head, state, err = ctl.openPatch(ctx, r)
 	} else if state = ctl.Snapshots.OpenOvertaken(r.Group, r.Cut); state != nil {
 		head.Saved, r.Closed = true, 0
 	} else if r.WholeLog {
 		head.StateInfo, state, err = ctl.Snapshots.OpenLog(ctx, r.Group)
+	} else if r.Cut != 0 && r.Behind && r.Closed == 0 {
+		head.StateInfo, head.Saved, state, err = ctl.Snapshots.OpenForBackup(ctx, r.Group, r.Cut)
 	} else {
 		if !r.Behind {
 			asking, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)

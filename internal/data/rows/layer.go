@@ -155,6 +155,7 @@ type replayer struct{ *Memory }
 
 func (r replayer) Set(space string, key, value []byte) []byte {
 	if s := r.spaces[space]; s != nil && s.inherits {
+		r.notes.set(space, key)
 		s.set(key, value)
 		return nil
 	}

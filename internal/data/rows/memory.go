@@ -20,6 +20,7 @@ type Memory struct {
 	total  Size
 	below  *Frozen // nil without a disk
 	tried  bool    // OpenJournal has got it since the last Freeze
+	notes  *Notes  // see NoteIn
 }
 
 // None has no rows.
@@ -182,6 +183,7 @@ func (m *Memory) open(space string) *keySpace {
 }
 
 func (m *Memory) swap(space string, key, value []byte) (old []byte, was former) {
+	m.notes.set(space, key)
 	s := m.open(space)
 	was = former{in: s, size: s.size, buffered: s.buffered}
 	if was.row, was.had = s.set(key, value); was.had {
@@ -226,6 +228,7 @@ func (m *Memory) Drop(space string) (undo func()) {
 	if s == nil {
 		return func() {}
 	}
+	m.notes.drop(space)
 	delete(m.spaces, space)
 	m.total = m.total.minus(s.size)
 	return func() { m.spaces[space], m.total = s, m.total.plus(s.size) }

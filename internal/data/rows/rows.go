@@ -9,6 +9,8 @@
 //	change.go    changes, as the log has them
 //	snapshot.go  one or two versions, as a snapshot has them
 //	delta.go     the snapshot of a store on top of a disk
+//	keys.go      the keys that have changed, and the patch with their rows
+//	patch.go     merges patches into a snapshot; sorted.go reads both
 package rows
 
 import (

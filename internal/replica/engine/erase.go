@@ -19,7 +19,7 @@ func (h *Maintenance) erasureHost() erasure.Host {
 	return erasure.Host{
 		Disk: &h.disk, Memory: &h.memory, Loops: h.config.Loops,
 		Load: h.loadToErase, MendSnapshot: h.loader.mendSnapshot, RaiseCut: h.clock.RaiseCut,
-		KeepsForLongCut: h.appliers.LongCut.Has,
+		KeepsForLongCut: h.appliers.LongCut.Has, ForgetKeys: h.appliers.ChangedKeys.Forget,
 		Unloaded: func(g ident.GroupID) *residency.Unloaded {
 			_, u := h.find(g)
 			return u

@@ -104,7 +104,7 @@ func All() []Mutant {
 		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
 		copysetMutants, adoptedIndexMutants,
 		fewLinksMutants, subscriberMutants, simulatedSubscriberMutants,
-		runbookMutants, longCutMutants,
+		runbookMutants, longCutMutants, rowPatchMutants,
 		restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants, clientMutants)
 }
 

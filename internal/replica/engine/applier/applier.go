@@ -30,6 +30,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/changedkeys"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/longcut"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
@@ -80,7 +81,8 @@ type Node struct {
 	HandOver     func(error) error                                         // takes the error of a watched query, see Events.ExplainQuery
 	Propose      func(ident.GroupID, protocol.Item, func(answer []byte, err error))
 
-	LongCut longcut.States
+	LongCut     longcut.States
+	ChangedKeys changedkeys.Logs
 
 	keyChecks keyCheckMemory
 	keyQueue  keyCheckQueue

@@ -49,7 +49,11 @@ func (a *Applier) applyBatch(t *task) error {
 		t.Reached = a.node.now()
 	}
 	wasObject, cut := a.state.IsObject(), a.state.Cut
+	keys := a.node.ChangedKeys.Begin(a.state.Object.Store())
 	err := a.state.Apply(t.entry.Index, t.entry.Data, (*outputs)(a))
+	if keys != nil {
+		a.node.ChangedKeys.End(keys, a.spec.Group, t.entry.Index, err == nil && a.state.Object.Incomplete == nil)
+	}
 	if a.current = nil; err != nil {
 		return err
 	}

@@ -98,7 +98,8 @@ func (a *Applier) Stop() {
 	a.node.keyQueue.release(a)
 	a.mu.Lock()
 	a.stopped = true
-	a.queue = append(a.queue, task{do: func(*Worker) {}}) // so that the worker runs once more and drops the queue
+	// The worker runs once more and drops the queue. Only then can no entry add to the changed keys.
+	a.queue = append(a.queue, task{do: func(*Worker) {}, dropped: func() { a.node.ChangedKeys.Forget(a.spec.Group) }})
 	a.scheduleLocked()
 }
 

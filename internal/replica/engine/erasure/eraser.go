@@ -61,6 +61,8 @@ type Host struct {
 	RaiseCut func(uint64)
 	// KeepsForLongCut reports whether the node keeps an earlier state of a group, see package longcut.
 	KeepsForLongCut func(ident.GroupID) bool
+	// ForgetKeys drops the changed keys that the node remembers for backups. They include those of deleted rows.
+	ForgetKeys func(ident.GroupID)
 }
 
 // Member is what an Eraser needs from a member in memory.
@@ -89,6 +91,7 @@ func (e *Eraser) onlySnapshot(g ident.GroupID, u *residency.Unloaded) bool {
 // SaveFrom makes sure that a member's snapshot has no state from before an index, and returns an index that it has reached. The error is
 // protocol.ErrEnded for a group that keeps its last state until it is deleted. An archive may keep its copy for a backup: no entry can change it.
 func (e *Eraser) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, archive bool) (saved uint64, err error) {
+	defer e.host.ForgetKeys(g)
 	check := func(applied, sealed uint64, cut *backupcut.Cut) error {
 		switch saved = applied; {
 		case sealed == lifecycle.EndedSeal:

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 )
 
@@ -38,6 +39,19 @@ func (c *Cut) WriteSaved(w io.Writer) error {
 	}
 	_, err := machine.WriteTo(w)
 	return err
+}
+
+// Large returns the state that was saved for the backup with a number, or nil unless that has large tables.
+func (c *Cut) Large(number uint64) *rowpatch.State {
+	if !c.Serves(number) || c.rows == nil || c.rows.Total().Bytes < rowpatch.MinBytes {
+		return nil
+	}
+	machine := bytes.NewReader(c.saved)
+	if snaphead.SkipToRows(machine) != nil {
+		return nil
+	}
+	head := len(c.saved) - machine.Len()
+	return &rowpatch.State{Head: c.saved[:head], Rows: c.rows, Machine: c.saved[head:]}
 }
 
 // In returns the cut of a snapshot, or nil if that has none. It lacks its rows.
