@@ -241,7 +241,7 @@ const (
 	Unused  Place = "unused"  // there is none: nobody had used these groups
 	// Hidden has names in Group.Unused that no longer belong to unused groups. Only sparse lists have it.
 	Hidden Place = "hidden"
-	// RowsPatched says that the changed rows are in this backup, and the others in earlier ones. Only sparse lists have it.
+	// RowsPatched says that only the changed rows are in this backup. Only sparse lists have it.
 	RowsPatched Place = "rows"
 )
 
@@ -257,7 +257,8 @@ type Entry struct {
 	Chunks int `json:"chunks,omitempty"`
 	// SavedAt is the index of a large state that was saved for the cut, see StateIndex.
 	SavedAt uint64 `json:"saved_at,omitempty"`
-	// Rows identifies large tables on which a patch can build. After such a patch, Bytes counts only the rows, and Sum is empty.
+	// Rows identifies large tables on which a patch can build. With RowsPatched, Bytes counts only the rows, and
+	// Sum is empty.
 	Rows rowpatch.Digest `json:"rows,omitempty"`
 
 	sums chunkSums

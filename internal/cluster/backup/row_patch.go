@@ -72,7 +72,8 @@ func (c *Chain) keepRows(g *Group) error {
 	return nil
 }
 
-// wantBeneath is called for a patch of rows in the present file's list. Now the next older state is wanted, at any index.
+// wantBeneath is called for a patch of rows in the present file's list. Now the next older state is wanted, at any
+// index.
 func (c *Chain) wantBeneath(e Entry) {
 	if now, wanted := c.wanted[e.ID]; wanted {
 		e.Group = now.Group

@@ -32,7 +32,8 @@ func (o *largeObject) set(count, size int) {
 	o.index++
 	for i := range count {
 		key := fmt.Appendf(nil, "%04d", (int(o.index)*7+i*13)%2000)
-		if o.rows.Set("t", key, []byte(noise(byte(int(o.index)+i), size))); o.changed != nil {
+		o.rows.Set("t", key, []byte(noise(byte(int(o.index)+i), size)))
+		if o.changed != nil {
 			o.changed.Set("t", key, nil)
 		}
 	}
@@ -68,7 +69,8 @@ func (o *largeObject) backUp(t *testing.T, want backup.Place) {
 		h.Base = &backup.Base{ID: head(len(o.files)).ID}
 	}
 	w := must(backup.NewWriterOn(&out, h, o.list))
-	job := backup.Job{Groups: []backup.Group{{Name: "large", ID: 2, Index: o.index}}, Base: o.list, Read: o.read, Sparse: h.Sparse}
+	groups := []backup.Group{{Name: "large", ID: 2, Index: o.index}}
+	job := backup.Job{Groups: groups, Base: o.list, Read: o.read, Sparse: h.Sparse}
 	must(job.Run(t.Context(), scheduler.NewScope(scheduler.System), w))
 	must(w.Close())
 	file := out.Bytes()
@@ -85,7 +87,8 @@ func (o *largeObject) expect(t *testing.T, files ...[]byte) {
 	t.Helper()
 	var want bytes.Buffer
 	_ = o.state().Write(&want)
-	if got, r, err := restore(t, false, files...); err != nil || got["large"] != want.String() || r.Groups != 1 || len(r.Damaged) > 0 {
+	got, r, err := restore(t, false, files...)
+	if err != nil || got["large"] != want.String() || r.Groups != 1 || len(r.Damaged) > 0 {
 		t.Fatalf("from %d files: %d of %d bytes, %+v, %v", len(files), len(got["large"]), want.Len(), r, err)
 	}
 }

@@ -16,8 +16,9 @@ import (
 // patchPatience is how long a backup waits for a leader before it gives up on a patch. The whole state costs far more.
 const patchPatience = 3 * hurriedTimeout
 
-// readPatch reads the patch that g.PatchFrom asks for. It asks each member, since one that has restarted or moved does
-// not know which keys have changed. After any error, the backup reads the whole state, and gets the reason if that fails too.
+// readPatch reads the patch that g.PatchFrom asks for. It asks each member, since one that has restarted or moved
+// does not know which keys have changed. After any error, the backup reads the whole state, and gets the reason if
+// that fails too.
 func (s *states) readPatch(ctx context.Context, g *backup.Group, use func(io.Reader) error) error {
 	c := s.table.latest()
 	if c == nil {
@@ -33,7 +34,8 @@ func (s *states) readPatch(ctx context.Context, g *backup.Group, use func(io.Rea
 		if least == 0 || try == 1 {
 			asking, cancel := s.Exec.WithTimeout(ctx, patchPatience)
 			index, err := s.committed(asking, record)
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				return err
 			}
 			least = index
@@ -47,7 +49,8 @@ func (s *states) readPatch(ctx context.Context, g *backup.Group, use func(io.Rea
 				behind = append(behind, node)
 			}
 		}
-		if nodes = behind; len(nodes) == 0 || (try > 0 && !s.Exec.Sleep(ctx, catchUpPause)) {
+		nodes = behind
+		if len(nodes) == 0 || (try > 0 && !s.Exec.Sleep(ctx, catchUpPause)) {
 			break
 		}
 	}
@@ -64,7 +67,9 @@ func (s *states) patchNodes(record *catalog.Group) (nodes []ident.NodeID) {
 	return nodes
 }
 
-func (s *states) patchFrom(ctx context.Context, node ident.NodeID, g *backup.Group, least uint64, use func(io.Reader) error) error {
+func (s *states) patchFrom(
+	ctx context.Context, node ident.NodeID, g *backup.Group, least uint64, use func(io.Reader) error,
+) error {
 	r := readRequest{Group: g.ID, Behind: true, Cut: s.cut, PatchFrom: g.PatchFrom}
 	return s.States.read(ctx, node, r, func(h StateHead, patch io.Reader) error {
 		switch {
@@ -78,11 +83,12 @@ func (s *states) patchFrom(ctx context.Context, node ident.NodeID, g *backup.Gro
 	})
 }
 
-// openPatch answers a request with PatchFrom. Without a patch the stream is empty, and the head says whether the member is behind.
-func (ctl *States) openPatch(ctx context.Context, r readRequest) (head StateHead, patch io.ReadCloser, err error) {
-	head.Ticket = r.Ticket
-	head.StateInfo, head.Saved, patch, err = ctl.Snapshots.OpenPatch(ctx, r.Group, r.Cut, r.PatchFrom)
-	if head.Patch = err == nil; errors.Is(err, applier.ErrNoPatch) {
+// openPatch answers a request with PatchFrom. Without a patch the stream is empty, and the head says whether the
+// member is behind.
+func (ctl *States) openPatch(ctx context.Context, r readRequest) (StateHead, io.ReadCloser, error) {
+	origin, patch, err := ctl.Snapshots.OpenPatch(ctx, r.Group, r.Cut, r.PatchFrom)
+	head := StateHead{StateInfo: origin.Info, Saved: origin.Saved, Ticket: r.Ticket, Patch: err == nil}
+	if errors.Is(err, applier.ErrNoPatch) {
 		return head, io.NopCloser(strings.NewReader("")), nil
 	}
 	return head, patch, err

@@ -221,7 +221,9 @@ func (ctl *States) serveRead(ctx context.Context, to ident.NodeID, r readRequest
 	} else if r.WholeLog {
 		head.StateInfo, state, err = ctl.Snapshots.OpenLog(ctx, r.Group)
 	} else if r.Cut != 0 && r.Behind && r.Closed == 0 {
-		head.StateInfo, head.Saved, state, err = ctl.Snapshots.OpenForBackup(ctx, r.Group, r.Cut)
+		var origin applier.Origin
+		origin, state, err = ctl.Snapshots.OpenForBackup(ctx, r.Group, r.Cut)
+		head.StateInfo, head.Saved = origin.Info, origin.Saved
 	} else {
 		if !r.Behind {
 			asking, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)

@@ -72,8 +72,8 @@ func (k Keys) Count(of Reader) (n int64) {
 	return n
 }
 
-// WritePatch writes what the rows have at these keys. A patch is framed like a snapshot, and has its changes in the order
-// of spaces and keys. See Merge.
+// WritePatch writes what the rows have at these keys. A patch is framed like a snapshot, and has its changes in the
+// order of spaces and keys. See Merge.
 func (k Keys) WritePatch(w io.Writer, of *Memory) error {
 	f := framer{w: w}
 	for _, space := range slices.Sorted(maps.Keys(k)) {

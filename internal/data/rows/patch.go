@@ -44,7 +44,8 @@ func (m *Merge) Step() error {
 	m.waiting = nil
 	if len(m.streams) == 0 {
 		m.out.flush()
-		if m.out.word(frameEnd); m.out.err != nil {
+		m.out.word(frameEnd)
+		if m.out.err != nil {
 			return m.out.err
 		}
 		return io.EOF

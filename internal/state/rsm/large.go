@@ -8,8 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
 )
 
-// LargeAtCut returns what belongs into the backup with a number, as backupcut.AtCut does, and whether it was saved for that. It
-// returns nil unless that is the state of an object with large tables.
+// LargeAtCut returns what belongs into the backup with a number, as backupcut.AtCut does, and whether it was saved
+// for that. It returns nil unless that is the state of an object with large tables.
 func (s *State) LargeAtCut(number uint64, rules int) (_ *rowpatch.State, saved bool) {
 	switch {
 	case s.Object == nil || s.Object.Incomplete != nil:

@@ -14,16 +14,22 @@ var ErrNoPatch = errors.New("the member has no patch for the backup")
 // Large is the state of an object with large tables, as it belongs into a backup.
 type Large struct {
 	*rowpatch.State
+	Origin
+}
+
+// Origin says from when a state in a backup is.
+type Origin struct {
 	Info  StateInfo
 	Saved bool // for the cut. Then Info is zero
 }
 
-// LargeAtCut returns the state for the backup with a cut, with all that was committed before. It writes nothing to the disk.
-// The State is nil unless the group is an object with large tables, and the member has its state for that backup.
+// LargeAtCut returns the state for the backup with a cut, with all that was committed before. It writes nothing to
+// the disk. The State is nil unless the group is an object with large tables, and the member has its state for that
+// backup.
 func (sn *Snapshots) LargeAtCut(ctx context.Context, cut uint64) (Large, error) {
 	return Between(ctx, sn.a, func(*Worker) (l Large, err error) {
 		if kept := sn.a.node.LongCut.Find(sn.a.spec.Group, cut); kept != nil {
-			return Large{State: kept.Large(cut), Saved: true}, nil
+			return Large{kept.Large(cut), Origin{Saved: true}}, nil
 		}
 		if err := sn.exportable(); err != nil {
 			return l, err
@@ -49,7 +55,8 @@ func (sn *Snapshots) OpenPatch(l Large, from rowpatch.Digest) (io.ReadCloser, er
 	}
 	total := l.Rows.Total()
 	keys, known := sn.a.node.ChangedKeys.Between(sn.a.spec.Group, from, total.Sum)
-	if !known || keys.Count(l.Rows) > total.Rows/2 { // a scan is faster than so many lookups, and spares the restore a merge
+	// A scan is faster than very many lookups, and spares the restore a merge.
+	if !known || keys.Count(l.Rows) > total.Rows/2 {
 		return nil, ErrNoPatch
 	}
 	return piped(nil, func(w io.Writer) error { return l.WritePatch(w, from, keys) }), nil

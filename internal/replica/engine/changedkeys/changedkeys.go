@@ -1,9 +1,10 @@
 // Package changedkeys remembers which keys of large objects have changed, so that a backup can read only their rows.
 //
-// An object has a log with a record for each entry that has changed its rows: the keys, and the checksum of the rows before
-// the entry. A record is added only if that checksum is the one with which the log ends. Otherwise the rows have changed
-// in another way, for example by a snapshot from the leader, and the log starts over. So the keys between two checksums
-// in a log are always complete. The logs belong to the node, and outlast the unloading of a replica.
+// An object has a log with a record for each entry that has changed its rows: the keys, and the checksum of the rows
+// before the entry. A record is added only if that checksum is the one with which the log ends. Otherwise the rows
+// have changed in another way, for example by a snapshot from the leader, and the log starts over. So the keys
+// between two checksums in a log are always complete. The logs belong to the node, and outlast the unloading of a
+// replica.
 package changedkeys
 
 import (
@@ -17,8 +18,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
 )
 
-// A log may use a sixteenth of the size of its rows, up to maxObjectBytes. Beyond that, it forgets its oldest records. When
-// all logs together reach maxNodeBytes, each one forgets its older half.
+// A log may use a sixteenth of the size of its rows, up to maxObjectBytes. Beyond that, it forgets its oldest
+// records. When all logs together reach maxNodeBytes, each one forgets its older half.
 const (
 	shareOfRows    = 16
 	maxObjectBytes = 32 << 20
@@ -56,7 +57,8 @@ type Entry struct {
 
 var entries = sync.Pool{New: func() any { return new(Entry) }}
 
-// Begin is called before an entry is applied to an object's rows, which may be nil. Unless it returns nil, call End afterward.
+// Begin is called before an entry is applied to an object's rows, which may be nil. Unless it returns nil, call End
+// afterward.
 func (l *Logs) Begin(store *rows.Memory) *Entry {
 	if store == nil || store.Total().Bytes < rowpatch.MinBytes || !l.started.Load() {
 		return nil
@@ -154,7 +156,8 @@ func (l *Logs) forget(g ident.GroupID) {
 	}
 }
 
-// Between returns the keys at which the rows with a digest may differ from those with a checksum, or false if they are not known.
+// Between returns the keys at which the rows with a digest may differ from those with a checksum, or false if they
+// are not known.
 func (l *Logs) Between(g ident.GroupID, from rowpatch.Digest, to uint64) (rows.Keys, bool) {
 	keys := make(rows.Keys)
 	if rowpatch.DigestOf(to) == from {

@@ -79,7 +79,8 @@ func TestNothingIsRememberedWithoutBackupsOrForSmallTables(t *testing.T) {
 	if l.Begin(largeRows(1)) != nil {
 		t.Error("keys are remembered before any backup")
 	}
-	if l.Start(); l.Begin(new(rows.Memory)) != nil || l.Begin(nil) != nil {
+	l.Start()
+	if l.Begin(new(rows.Memory)) != nil || l.Begin(nil) != nil {
 		t.Error("keys of small tables are remembered")
 	}
 }
@@ -101,7 +102,8 @@ func TestALogForgetsItsOldestKeys(t *testing.T) {
 	if keys, known := l.between(1, recent, store); !known || keys.Count(store) != 100 {
 		t.Errorf("the recent keys are known: %v, and are %d", known, keys.Count(store))
 	}
-	if l.Forget(1); l.bytes != 0 || len(l.logs) != 0 {
+	l.Forget(1)
+	if l.bytes != 0 || len(l.logs) != 0 {
 		t.Errorf("%d bytes are left", l.bytes)
 	}
 }
@@ -113,7 +115,8 @@ func TestTheLogsOfANodeAreBounded(t *testing.T) {
 	for g := range ident.GroupID(maxNodeBytes / (4 * len(key)) * 5 / 4) {
 		store := padded.Pinned()
 		for i := range uint64(4) {
-			if l.apply(g, i+1, store, key, []byte{byte(i)}); l.bytes > maxNodeBytes {
+			l.apply(g, i+1, store, key, []byte{byte(i)})
+			if l.bytes > maxNodeBytes {
 				t.Fatalf("the logs have %d bytes", l.bytes)
 			}
 		}

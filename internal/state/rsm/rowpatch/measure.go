@@ -59,5 +59,6 @@ func (m *Measured) step() {
 	}
 }
 
-// Digest is valid when the state was read to its end. It is empty unless the state has large tables in only one version.
+// Digest is valid when the state was read to its end. It is empty unless the state has large tables in only one
+// version.
 func (m *Measured) Digest() Digest { return m.digest }

@@ -99,8 +99,8 @@ func (s *State) around(w io.Writer, writeRows func() error) error {
 	return err
 }
 
-// Merge returns the snapshot that results from a whole one and at least one patch, the newest first. It reads the whole one
-// to its end, and compares the checksum of the rows, before it returns the machine's part.
+// Merge returns the snapshot that results from a whole one and at least one patch, the newest first. It reads the
+// whole one to its end, and compares the checksum of the rows, before it returns the machine's part.
 func Merge(whole io.Reader, patches []io.Reader) io.Reader {
 	m := &merged{whole: whole, patches: patches}
 	m.step = m.begin
