@@ -53,6 +53,19 @@ func (m *model) setBack() {
 	}
 }
 
+// mayRepeatChange reports whether two items of a stream can be equal. Each command writes rows of its own, but an edit may
+// store a row of an earlier edit, also in the next object of the name at the same time.
+func (m *model) mayRepeatChange(s source) bool {
+	return s.stream == changed && slices.ContainsFunc(m.calls, func(c *Call) bool {
+		if c == nil || len(c.Parts) == 0 || c.Parts[0].Name != s.name || c.Parts[0].Script == nil {
+			return false
+		}
+		script := c.Parts[0].Script
+		isOlder := func(r Row) bool { return r.Script != script.ID }
+		return script.Edit != nil && slices.ContainsFunc(script.Edit.Rows, isOlder)
+	})
+}
+
 // saw checks that an item keeps its position, and that no other item ever gets it.
 func (m *model) saw(s source, items ...Item) {
 	at := m.sightingsOf(s)
@@ -63,7 +76,8 @@ func (m *model) saw(s source, items ...Item) {
 		known := false
 		for _, other := range at.items[it.Position.Number] {
 			same := other.Position == it.Position
-			if known = known || same; same != (other.Value == it.Value && other.Time.Equal(it.Time)) {
+			alike := other.Value == it.Value && other.Time.Equal(it.Time)
+			if known = known || same; same != alike && (same || !m.mayRepeatChange(s)) {
 				m.violate("a position does not name one item", "%v has %v of %v, and had %v of %v", s, it, it.Time, other, other.Time)
 			}
 		}
