@@ -1,16 +1,13 @@
 package control
 
 import (
-	"bytes"
 	"context"
-	"io"
 	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 )
 
 // Most states are small, and a stream for each would cost far more than the state. So a backup first asks for many of
@@ -71,33 +68,14 @@ func (ctl *States) readSmallHere(ctx context.Context, cut uint64, w wantedState)
 	if ctl.Retired.Has(w.Group) {
 		return smallState{}
 	}
-	if saved := ctl.Snapshots.OpenOvertaken(w.Group, cut); saved != nil {
-		defer saved.Close()
-		return smallOf(0, saved)
+	switch s, err := ctl.Snapshots.ReadSmall(ctx, w.Group, cut, smallBytes); {
+	case err != nil:
+	case s.Saved: // it has all that came before the cut, even if the member is behind
+		return smallState{Body: s.Body}
+	case s.Index >= w.Least:
+		return smallState{Index: s.Index, Body: s.Body}
 	}
-	index, present, err := ctl.Snapshots.ReadSmall(ctx, w.Group, smallBytes)
-	if err != nil || present == nil || index < w.Least {
-		return smallState{}
-	}
-	state, saved, _, err := backupcut.AtCut(bytes.NewReader(present), cut)
-	if err != nil {
-		return smallState{}
-	}
-	if saved {
-		return smallOf(0, state)
-	}
-	if state, err = backupcut.Strip(state); err != nil {
-		return smallState{}
-	}
-	return smallOf(index, state)
-}
-
-func smallOf(index uint64, state io.Reader) smallState {
-	body, err := io.ReadAll(io.LimitReader(state, smallBytes+1))
-	if err != nil || len(body) > smallBytes {
-		return smallState{}
-	}
-	return smallState{Index: index, Body: body}
+	return smallState{}
 }
 
 // smallReads gathers the reads of one backup. Each node gets one request at a time, with all reads that are waiting.

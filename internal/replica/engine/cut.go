@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -85,24 +86,40 @@ func (h *Snapshots) OpenOvertaken(g ident.GroupID, number uint64) io.ReadCloser 
 	return nil
 }
 
-// ReadSmall is OpenState for a state of at most about limit bytes. For a larger one, it returns nil. An object in memory
-// takes no snapshot for it.
-func (h *Snapshots) ReadSmall(ctx context.Context, g ident.GroupID, limit int64) (index uint64, state []byte, err error) {
+// ReadSmall returns the state of a group for the backup with a cut, if that has at most about limit bytes. An object in
+// memory takes no snapshot for it.
+func (h *Snapshots) ReadSmall(ctx context.Context, g ident.GroupID, cut uint64, limit int64) (applier.SmallState, error) {
+	var none applier.SmallState
+	if saved := h.OpenOvertaken(g, cut); saved != nil {
+		defer saved.Close()
+		return readSmall(applier.SmallState{Saved: true}, saved, limit)
+	}
 	if m := h.member(g); m != nil && m.applier.IsObject() {
-		if index, state, err = m.applier.Snapshots.EncodeObject(ctx, limit); !errors.Is(err, applier.ErrUnloaded) {
-			return index, state, err
+		if s, err := m.applier.Snapshots.EncodeObject(ctx, cut, limit); !errors.Is(err, applier.ErrUnloaded) {
+			return s, err
 		}
 	}
 	if size, _ := h.loader.directory.Size(g); size > limit {
-		return 0, nil, nil
+		return none, nil
 	}
-	info, stream, err := h.OpenState(ctx, g)
+	info, present, err := h.OpenState(ctx, g)
 	if err != nil {
-		return 0, nil, err
+		return none, err
 	}
-	defer stream.Close()
-	if state, err = io.ReadAll(io.LimitReader(stream, limit+1)); err != nil || int64(len(state)) > limit {
-		return 0, nil, err
+	defer present.Close()
+	state, saved, _, err := backupcut.AtCut(present, cut)
+	if err == nil && !saved {
+		state, err = backupcut.Strip(state)
 	}
-	return info.Index, state, nil
+	if err != nil {
+		return none, err
+	}
+	return readSmall(applier.SmallState{Index: info.Index, Saved: saved}, state, limit)
+}
+
+func readSmall(s applier.SmallState, body io.Reader, limit int64) (_ applier.SmallState, err error) {
+	if s.Body, err = io.ReadAll(io.LimitReader(body, limit+1)); err != nil || int64(len(s.Body)) > limit {
+		return applier.SmallState{}, err
+	}
+	return s, nil
 }

@@ -8,29 +8,43 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 )
 
-// EncodeObject returns the state of an object with all that was committed before, and writes nothing to the disk. The
-// state is nil if the group is not an object, or has more than about limit bytes.
-func (sn *Snapshots) EncodeObject(ctx context.Context, limit int64) (index uint64, state []byte, err error) {
+// A SmallState is a state as it belongs into a backup.
+type SmallState struct {
+	Index uint64 // that the member has applied
+	Saved bool   // Body is from an earlier index, at which it was saved for the backup's cut
+	Body  []byte // nil if the state must be read as a stream
+}
+
+// EncodeObject returns the state of an object at a cut, and writes nothing to the disk. It has no Body if the group is not
+// an object, has more than about limit bytes, or has lost its state for the cut.
+func (sn *Snapshots) EncodeObject(ctx context.Context, cut uint64, limit int64) (SmallState, error) {
 	if err := sn.a.Busy(); err != nil {
-		return 0, nil, err
+		return SmallState{}, err
 	}
-	type encoded struct {
-		index uint64
-		state []byte
-	}
-	e, err := Between(ctx, sn.a, func(*Worker) (encoded, error) {
+	return Between(ctx, sn.a, func(*Worker) (SmallState, error) {
+		s := &sn.a.state
 		if err := sn.exportable(); err != nil || !sn.isSmallObject(limit) {
-			return encoded{}, err
+			return SmallState{}, err
 		}
+		switch {
+		case s.Cut.Serves(cut):
+			var b bytes.Buffer
+			err := s.Cut.WriteSaved(&b)
+			return SmallState{Index: s.Index, Saved: true, Body: b.Bytes()}, err
+		case s.Cut.Number() >= cut:
+			return SmallState{}, nil
+		}
+		earlier := s.Cut
+		defer func() { s.Cut = earlier }()
+		s.Cut = nil // no query runs meanwhile
 		write, _, err := sn.capture()
 		if err != nil {
-			return encoded{}, err
+			return SmallState{}, err
 		}
-		b := bytes.NewBuffer(sn.a.state.Head())
+		b := bytes.NewBuffer(s.Head())
 		_, err = sn.encode(sn.a.guard.slot, true, b, func(w *snapshotWriter) error { return write(w) })
-		return encoded{sn.a.state.Index, b.Bytes()}, err
+		return SmallState{Index: s.Index, Body: b.Bytes()}, err
 	})
-	return e.index, e.state, err
 }
 
 func (sn *Snapshots) isSmallObject(limit int64) bool {

@@ -71,13 +71,18 @@ func readCutOf(snapshot io.Reader) (snaphead.Fixed, []byte, error) {
 }
 
 // Strip returns a snapshot without its cut. A backup has no use for the state that was saved for an earlier one.
+// If that state has rows, the snapshot stays as it is, since they are mixed with the present ones.
 func Strip(snapshot io.Reader) (io.Reader, error) {
 	var head bytes.Buffer
 	_, section, err := readCutOf(io.TeeReader(snapshot, &head))
 	if err != nil {
 		return nil, err
 	}
-	if section != nil {
+	c, err := ReadCut(section)
+	if err != nil {
+		return nil, err
+	}
+	if c != nil && !c.savesRows() {
 		return io.MultiReader(bytes.NewReader(snaphead.DropLast(head.Bytes(), section)), snapshot), nil
 	}
 	return io.MultiReader(&head, snapshot), nil
