@@ -252,7 +252,13 @@ type Backups struct {
 	Store view.BackupStore
 	// Encrypter encrypts the regular backups, if it is set. See package fleetage.
 	Encrypter view.BackupEncrypter
-	// Every is the time between two backups. Default 1 h, at least 1 min.
+	// Continuous is the interval at which the fleet backs up what has changed, for example 10 s. It is from 100 ms to
+	// 1 h, and 0 turns continuous backups off. Of the nodes that have it, one writes at a time, and another takes over
+	// within a minute if that node fails. Give them all the same settings. See [Backups.OpenPoint] for how to restore.
+	Continuous time.Duration
+	// Window is how far back a continuous backup can restore the fleet. Default 24 h, at least 1 min.
+	Window time.Duration
+	// Every is the time between two full backups, at least 1 min. The default is 1 h, or none if Continuous is set.
 	Every time.Duration
 	// Keep is how many backups of this node the folder keeps. The newest one that lacks no group is kept in any case. Default 24.
 	Keep int
@@ -286,7 +292,9 @@ func (c Config) withDefaults() Config {
 	dur(&c.OverloadDelay, admission.DefaultDelay)
 	dur(&c.SlowCallThreshold, timing.DefaultThreshold)
 	dur(&c.PurgeAfter, 10*time.Minute)
-	dur(&c.Backups.Every, time.Hour)
+	if c.Backups.Continuous == 0 {
+		dur(&c.Backups.Every, time.Hour)
+	}
 	c.Backups.Rate = cmp.Or(c.Backups.Rate, 100<<20)
 	c.Backups.Keep = cmp.Or(c.Backups.Keep, 24)
 	dur(&c.StabilizationWindow, c.Settle)
@@ -395,6 +403,14 @@ func (c Config) Validate() error {
 	}
 	if c.Backups.Dir != "" && c.Backups.Store != nil || strings.HasPrefix(c.Backups.Dir, "s3://") {
 		return bad("Backups.Dir", c.Backups.Dir, "give either a local folder, or a Store from package fleets3")
+	}
+	switch b := c.Backups; {
+	case b.Continuous != 0 && (b.Continuous < 100*time.Millisecond || b.Continuous > time.Hour):
+		return bad("Backups.Continuous", b.Continuous, "give 100ms to 1h, or 0 for no continuous backups")
+	case b.Continuous != 0 && b.store() == nil:
+		return errors.New("fleet: Config.Backups.Continuous needs a place for the files: set Config.Backups.Dir")
+	case b.Window != 0 && b.Window < time.Minute:
+		return bad("Backups.Window", b.Window, "give at least 1m, or 0 for the default")
 	}
 	if c.Backups.Keep < 0 {
 		return bad("Backups.Keep", c.Backups.Keep, "give 1 or more, or 0 for the default")

@@ -96,7 +96,7 @@
 //
 // # Back up, verify and erase data
 //
-//   - [Config.Backups] schedules backups, and [Node.Backup] makes one now.
+//   - [Config.Backups] schedules backups, also continuous ones, and [Node.Backup] makes one now.
 //   - [Node.Restore] restores a backup. [Node.AcceptRestore] accepts an incomplete restore, and [Node.ResumeEffects] starts
 //     the effects that a restore has paused.
 //   - [Node.Scrub] and [Node.ScrubProgress] check a node's files for damage.

@@ -21,6 +21,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup/series"
 	"github.com/raftfleet/raftfleet/internal/cluster/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
@@ -82,6 +83,7 @@ type Node struct {
 	reconciler   *reconcile.Reconciler
 	homes        *homes.Service
 	backups      *backup.Schedule // nil if the node makes none
+	series       *series.Writer
 	scrubber     *scrub.Scrubber
 	eraser       *erase.Eraser
 	bootstrap    *bootstrap.Bootstrap

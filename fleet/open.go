@@ -154,6 +154,9 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		return nil, err
 	}
 	n.server.Start()
+	if n.cfg.Backups.Continuous > 0 {
+		n.exec.Background(n.series.Run)
+	}
 	if n.backups != nil {
 		n.exec.Background(n.runBackups)
 	}

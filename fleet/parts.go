@@ -82,7 +82,8 @@ func (n *Node) build(hasFolder bool) {
 		ID: n.id, Name: n.cfg.Name, Exec: n.exec, Log: n.log, Directory: &n.host.Directory, Peers: n.peers, Catalog: n.catalog, Router: n.router,
 		Nodes: n.control.Nodes, Bootstrap: n.bootstrap, Questions: n.questions,
 	}
-	if b := n.cfg.Backups; b.Dir != "" || b.Store != nil {
+	n.series = n.newSeriesWriter()
+	if b := n.cfg.Backups; b.store() != nil && b.Every > 0 {
 		n.backups = &backup.Schedule{
 			Dir: b.Dir, Store: b.Store, Encrypter: b.Encrypter, Every: b.Every, Keep: b.Keep, Node: n.cfg.Name, Exec: n.exec, Log: n.log, Fleet: n.control.Backups.Fleet,
 			Create: func(ctx context.Context, w io.Writer) (view.Backup, error) {
@@ -140,7 +141,7 @@ func (n *Node) tie() {
 	// The admin API listens before the log is read, so the metrics and the inspector exist before what they show.
 	n.metrics.Sources = metrics.Sources{
 		Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Effects: n.host.Effects,
-		Wal: n.wal, Courier: n.courier, Backups: n.backups, Scrubber: n.scrubber, Eraser: n.eraser, Indexes: n.indexes, Inspector: n.inspector,
+		Wal: n.wal, Courier: n.courier, Backups: n.backups, Series: n.series, Scrubber: n.scrubber, Eraser: n.eraser, Indexes: n.indexes, Inspector: n.inspector,
 		Groups: n.control.Groups, Types: n.cfg.Types, MemberMemory: n.cfg.MemberMemory, InMemory: n.cfg.InMemory,
 	}
 	*n.inspector = diagnostics.Inspector{
@@ -153,7 +154,7 @@ func (n *Node) tie() {
 			return slices.Concat(n.certificates.Problems(), n.reloadProblems(), n.settingProblems(), n.backupProblems(), n.inspector.RestoreProblems())
 		}, Planning: scheduler.NewLock(), Refusals: &n.refusals, Conflicts: &n.metrics.Conflicts, Outcomes: &n.outcomes.Tally, EraseProgress: n.eraser.Progress,
 		TokensDigest: n.tokensDigest, Credentials: n.certificates.Public, Started: n.exec.Monotonic(), Types: n.types,
-		Retired: n.retired,
+		Retired: n.retired, ContinuousBackup: n.series.Status,
 	}
 }
 
@@ -170,9 +171,9 @@ func (n *Node) runBackups(ctx context.Context) {
 
 func (n *Node) backupProblems() []view.Problem {
 	if n.backups == nil {
-		return nil
+		return n.series.Problems()
 	}
-	return n.backups.Problems()
+	return append(n.series.Problems(), n.backups.Problems()...)
 }
 
 // rowFolder is where a node with a data folder keeps large tables.

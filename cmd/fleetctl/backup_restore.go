@@ -72,21 +72,25 @@ func newBackupInspect(a *app) *cobra.Command {
 
 func newBackupVerify(a *app) *cobra.Command {
 	var identity string
+	choice := pointChoice{checksAll: true}
 	cmd := &cobra.Command{
 		Use:   "verify FILE...",
 		Short: "Check every byte of a backup; the exit code is 5 if it is damaged",
 		Long: "verify reads a backup and any earlier backups that it is based on. It needs no running node. It\n" +
 			"lists the groups whose states are damaged; the other groups can still be restored. The exit code is\n" +
-			"also 5 if groups were missing when the backup was made, or if the backup is unconfirmed." + s3Help,
+			"also 5 if groups were missing when the backup was made, or if the backup is unconfirmed." + pointHelp + s3Help,
 		Args: someArguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := a.storage(cmd.Context())
+			in.choice = choice
 			if err := in.decryptWith(identity); err != nil {
 				return err
 			}
 			files, found, err := verify(in, args, view.Selection{}, func(string) {})
 			if errors.Is(err, backup.ErrEncrypted) && identity == "" {
 				found, err = in.verifyEncrypted(files)
+			} else if err == nil {
+				err = in.chainDamage()
 			}
 			if err != nil {
 				return in.suggestOlder(err)
@@ -97,7 +101,7 @@ func newBackupVerify(a *app) *cobra.Command {
 					return err
 				}
 			} else {
-				fmt.Fprintf(a.out, "%s can be restored from %s\n", plural(found.Groups, "group"), quote.Line(strings.Join(files, " and ")))
+				fmt.Fprintf(a.out, "%s can be restored from %s\n", plural(found.Groups, "group"), in.describeFiles(files))
 			}
 			if !found.checked && !found.Unlisted {
 				fmt.Fprintln(a.errs, "warning: an older release wrote this backup, so the file does not say whether it is confirmed")
@@ -111,6 +115,7 @@ func newBackupVerify(a *app) *cobra.Command {
 		},
 	}
 	identityFlag(cmd, &identity)
+	pointFlags(cmd, &choice)
 	return cmd
 }
 
@@ -166,6 +171,7 @@ func flaws(found *view.Restored, remedy string) error {
 func newBackupRestore(a *app) *cobra.Command {
 	var o view.RestoreOptions
 	var identity string
+	choice := pointChoice{restore: &o}
 	cmd := &cobra.Command{
 		Use:   "restore FILE...",
 		Short: "Restore a whole backup into an empty fleet, or selected groups into any fleet",
@@ -178,8 +184,9 @@ func newBackupRestore(a *app) *cobra.Command {
 			"Until the restore is complete, the restored groups accept no calls and run no timers or effects, and\n" +
 			"their names are reserved. If the restore fails halfway, run it again to add the remaining groups.\n\n" +
 			"An incremental backup (see create --since) needs the backup that it is based on. Keep that file in\n" +
-			"the same directory, or pass both files in any order." + s3Help,
+			"the same directory, or pass both files in any order." + pointHelp + s3Help,
 		Example: "  fleetctl backup restore monday.backup\n" +
+			"  fleetctl backup restore s3://backups/shop --at 2026-12-29T09:30:00Z\n" +
 			"  fleetctl backup restore monday.backup --prefix acme/\n" +
 			"  fleetctl backup restore monday.backup --group orders --as orders-of-monday",
 		Args: someArguments("FILE"),
@@ -188,6 +195,7 @@ func newBackupRestore(a *app) *cobra.Command {
 				return usagef("give --group once", "--as is the new name of one group, and --group is given %s", times(len(o.Names)))
 			}
 			in := a.storage(cmd.Context())
+			in.choice = choice
 			if err := in.decryptWith(identity); err != nil {
 				return err
 			}
@@ -243,6 +251,7 @@ func newBackupRestore(a *app) *cobra.Command {
 	}
 	selectionFlags(cmd, &o.Selection)
 	identityFlag(cmd, &identity)
+	pointFlags(cmd, &choice)
 	cmd.Flags().BoolVar(&o.KeepExisting, "keep-existing", false, "skip groups that already exist in the fleet, and restore the others")
 	cmd.Flags().BoolVar(&o.DropLingering, "drop-lingering", false, "first remove selected groups that have ended, with their idempotency keys and effects")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false,

@@ -22,6 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup/series"
 	"github.com/raftfleet/raftfleet/internal/transport/credentials"
 )
 
@@ -39,6 +40,9 @@ type storage struct {
 
 	// older is the backup before the one that resolve has last chosen in a folder, or "".
 	older string
+	// choice is set by the command, and point by files if it finds a continuous backup.
+	choice pointChoice
+	point  *chosenPoint
 
 	mu      sync.Mutex
 	folders map[string]*fleets3.Store
@@ -82,6 +86,9 @@ func encrypting(file string, write func(io.Writer) error) (func(io.Writer) error
 
 // asFolder reports whether a path is the URL of a folder, and then ends it with a slash.
 func asFolder(path string) (string, bool) {
+	if _, _, isFile := seriesFile(path); isFile {
+		return path, false
+	}
 	if !fleets3.IsURL(path) || strings.HasSuffix(path, ".backup") && strings.Count(path, "/") > 2 {
 		return path, false
 	}
@@ -143,6 +150,9 @@ func (s *storage) Beside(path string) (paths []string, err error) {
 
 // files returns the files of a backup, the newest first.
 func (s *storage) files(given []string) (files []string, err error) {
+	if files, err = s.pointFiles(given); files != nil || err != nil {
+		return files, err
+	}
 	files = make([]string, len(given))
 	for i, path := range given {
 		if files[i], err = s.resolve(path); err != nil {
@@ -155,29 +165,17 @@ func (s *storage) files(given []string) (files []string, err error) {
 
 // join reads files one after the other, and decrypts them if it has keys.
 func (s *storage) join(files []string) io.ReadCloser {
-	all, w := io.Pipe()
-	go func() {
-		var err error
-		for ; len(files) > 0 && err == nil; files = files[1:] {
-			err = s.copy(w, files[0])
+	open := func(path string) (io.ReadCloser, error) {
+		f, err := s.Open(path)
+		if err == nil && s.point != nil && s.choice.checksAll {
+			f = s.point.checking(path, f)
 		}
-		w.CloseWithError(err)
-	}()
-	return all
-}
-
-func (s *storage) copy(to io.Writer, path string) error {
-	f, err := s.Open(path)
-	if err != nil {
-		return err
+		return f, err
 	}
-	defer f.Close()
-	plain := io.Reader(f)
-	if s.keys != nil {
-		plain = s.keys.Decrypt(f)
+	if s.keys == nil {
+		return series.Join(files, open, nil)
 	}
-	_, err = io.Copy(to, plain)
-	return err
+	return series.Join(files, open, s.keys.Decrypt)
 }
 
 // write creates a backup, and returns its path. It replaces no backup but previous, which is the path that an earlier attempt has returned,

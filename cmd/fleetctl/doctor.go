@@ -181,6 +181,10 @@ func (d *diagnosis) examineFleet(s *view.Status) []view.Problem {
 		}
 	}
 	d.Checks = append(d.Checks, catalog, groups)
+	stale := slices.ContainsFunc(rest, func(p view.Problem) bool { return p.Kind == "backup_stale" })
+	if s.ContinuousBackup != nil && !stale {
+		d.add("backup", true, describeNewestPoint(s.ContinuousBackup), nil)
+	}
 	for _, n := range s.Nodes {
 		c := check{Name: "node " + n.Name, OK: n.State != view.StateDead && n.Alive, Detail: n.State}
 		if n.State == view.StateInactive {
@@ -223,6 +227,9 @@ func summary(s *view.Status) string {
 	line := fmt.Sprintf("all is well: %s, %s with %s, the catalog led by %s", nodes, plural(s.Groups, "group"), plural(s.Members, "member"), s.Catalog.Leader)
 	if s.MovesInFlight > 0 {
 		line += ", " + plural(s.MovesInFlight, "move") + " in flight"
+	}
+	if s.ContinuousBackup != nil {
+		line += ", " + describeNewestPoint(s.ContinuousBackup)
 	}
 	return line
 }

@@ -5,7 +5,7 @@
 //	fleetctl group ls|show|members|add|scale|place|rm|transfer|recover
 //	fleetctl balance status|plan|moves|skew|explain|whatif|pause|resume|limits
 //	fleetctl catalog recover
-//	fleetctl backup create|inspect|verify|restore
+//	fleetctl backup create|ls|inspect|verify|restore
 //	fleetctl archive ls|rm
 //	fleetctl erase                       what was deleted, from the files of all nodes
 //	fleetctl certs DIR NODE…             certificates, keys and tokens

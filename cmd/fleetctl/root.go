@@ -111,7 +111,7 @@ func newRoot(a *app) *cobra.Command {
 		newBalance(a),
 		parent("catalog", "Repair the catalog, the fleet's record of its nodes and groups", newCatalogRecover(a)),
 		parent("backup", "Back up groups and restore them", newBackupCreate(a), newBackupInspect(a), newBackupVerify(a), newBackupRestore(a),
-			newBackupAccept(a), newBackupResumeEffects(a)),
+			newBackupList(a), newBackupAccept(a), newBackupResumeEffects(a)),
 		parent("archive", "List and delete archives, the saved states of removed groups", newArchiveList(a), newArchiveRemove(a)),
 		parent("gossip", "Inspect gossip, which nodes use to find each other and detect failures", newGossipMembers(a)),
 		parent("log", "Read the log in the data directory of a stopped node", newLogInspect(a), newLogVerify(a)),

@@ -82,6 +82,9 @@ func (a *app) printStatus(s view.Status) error {
 	facts.add("moves in flight", s.MovesInFlight)
 	facts.add("catalog leader", cmp.Or(s.Catalog.Leader, "no leader"))
 	facts.add("catalog voters", strings.Join(s.Catalog.Voters, " "))
+	if b := s.ContinuousBackup; b != nil {
+		facts.add("continuous backup", describeNewestPoint(b)+textIf(b.Writer != "", ", written by "+b.Writer))
+	}
 	facts.add("problems", len(alike(s.Problems)))
 	a.printGrid(facts)
 	fmt.Fprintln(a.out)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleetage"
@@ -12,8 +13,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
 )
 
-// applyBackups sets the bucket and the public keys of the regular backups.
+// applyBackups sets the continuous backup, and the bucket and the public keys of all regular backups.
 func (s *settings) applyBackups(b *fleet.Backups) error {
+	b.Continuous, b.Window = time.Duration(s.BackupContinuous), time.Duration(s.BackupWindow)
 	if fleets3.IsURL(s.BackupDir) {
 		if s.S3PartMiB != 0 && (s.S3PartMiB < 5 || s.S3PartMiB > 1024) {
 			return fmt.Errorf("--s3-part-mib is %d: give 5 to 1024, or 0 for the default", s.S3PartMiB)

@@ -64,6 +64,7 @@ var inFlags = strings.NewReplacer(
 	"Config.DataDir", "--data", "Config.InMemory", "--in-memory", "Config.Name", "--name", "Config.Join", "--join",
 	"Config.Gossip", "--gossip", "Config.Listen", "--listen", "Config.Admin", "--admin",
 	"Config.Restored", "--restored", "Config.SharedCertificate", "--tls-shared", "Config.Local", "--local",
+	"Config.Backups.Continuous", "--backup-continuous", "Config.Backups.Window", "--backup-window", "Config.Backups.Dir", "--backup-dir",
 	"Config.Backups.Every", "--backup-every", "Config.Backups.Keep", "--backup-keep", "Config.Backups.Rate", "--backup-rate", "Config.Backups", "--backup-dir",
 	"Config.Weight", "--weight", "Config.Labels", "--label", "Config.PurgeAfter", "--purge-after", "Config.StabilizationWindow", "--stabilization-window",
 	"Config.MemberMemory", "--member-memory", "Config.ScrubEvery", "--scrub-every", "Config.EraseEvery", "--erase-every", "Config.Founders", "--founders", "Config.Settle", "--settle",

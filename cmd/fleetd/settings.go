@@ -54,6 +54,8 @@ type settings struct {
 	PurgeAfter          duration      `toml:"purge-after"`
 	StabilizationWindow duration      `toml:"stabilization-window"`
 	BackupDir           string        `toml:"backup-dir"`
+	BackupContinuous    duration      `toml:"backup-continuous"`
+	BackupWindow        duration      `toml:"backup-window"`
 	BackupEvery         duration      `toml:"backup-every"`
 	BackupKeep          int           `toml:"backup-keep"`
 	BackupRate          cli.ByteCount `toml:"backup-rate"`
@@ -79,7 +81,7 @@ type settings struct {
 func defaultSettings() settings {
 	return settings{
 		Zone: "default", Gossip: "127.0.0.1:7946", Listen: "127.0.0.1:7947", Admin: httpapi.DefaultAddr, AdminMaxWatches: httpapi.DefaultMaxWatches, Weight: 1,
-		BackupEvery: duration(time.Hour), BackupKeep: 24, BackupRate: 100 << 20, ScrubEvery: duration(24 * time.Hour),
+		BackupWindow: duration(24 * time.Hour), BackupKeep: 24, BackupRate: 100 << 20, ScrubEvery: duration(24 * time.Hour),
 		PurgeAfter: duration(10 * time.Minute), DrainTimeout: duration(30 * time.Second),
 		OverloadDelay: duration(250 * time.Millisecond), SnapshotOnClose: duration(5 * time.Second),
 		SlowCallThreshold: duration(250 * time.Millisecond),
@@ -122,7 +124,9 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.StabilizationWindow, "stabilization-window", "how long to wait after a node joins or leaves before rebalancing members; 0s means the default")
 	f.Lookup("stabilization-window").DefValue = "30s, with --local 2s" // the defaults of fleet.Config
 	f.StringVar(&s.BackupDir, "backup-dir", s.BackupDir, "back up the whole fleet regularly to this directory or s3://BUCKET/PREFIX; set it on two or three nodes")
-	f.Var(&s.BackupEvery, "backup-every", "interval between scheduled backups")
+	f.Var(&s.BackupContinuous, "backup-continuous", "back up what has changed to --backup-dir at this interval, such as 10s; 0s means never")
+	f.Var(&s.BackupWindow, "backup-window", "how far back the continuous backup can restore the fleet")
+	f.Var(&s.BackupEvery, "backup-every", "interval between scheduled full backups; 0s means 1h, or none with --backup-continuous")
 	f.IntVar(&s.BackupKeep, "backup-keep", s.BackupKeep, "number of this node's backups to keep")
 	f.StringVar(&s.BackupRecipients, "backup-recipients", s.BackupRecipients, "encrypt scheduled backups for the age public keys in this file")
 	f.StringVar(&s.S3CredentialsFile, "s3-credentials-file", s.S3CredentialsFile, "file with S3 credentials for --backup-dir, in the format of ~/.aws/credentials; changes apply without a restart")
@@ -280,7 +284,7 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		return c, usageError{fmt.Errorf("--data %s and --in-memory cannot be used together", s.Data)}
 	case s.Weight < 1:
 		return c, usageError{fmt.Errorf("--weight is %d: give 1 to 1000", s.Weight)}
-	case s.BackupDir != "" && s.BackupEvery < duration(time.Minute):
+	case s.BackupDir != "" && s.BackupEvery != 0 && s.BackupEvery < duration(time.Minute):
 		return c, usageError{fmt.Errorf("--backup-every is %s: give at least 1m", s.BackupEvery)}
 	case s.BackupDir != "" && s.BackupKeep < 1:
 		return c, usageError{fmt.Errorf("--backup-keep is %d: give 1 or more", s.BackupKeep)}

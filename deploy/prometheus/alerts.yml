@@ -168,15 +168,25 @@ groups:
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetcertificate
 
       - alert: RaftfleetBackup
-        # The second condition fires if the node that made the backups is gone.
+        # The second condition fires if the node that made the backups is gone, and no continuous backup replaces them.
         expr: >
-          max by (job) (raftfleet_problems{kind=~"backup_.+"}) > 0
+          max by (job) (raftfleet_problems{kind=~"backup_.+",kind!="backup_stale"}) > 0
           or time() - max by (job) (last_over_time(raftfleet_backup_last_timestamp_seconds[7d]) != 0) > 36 * 3600
+          unless max by (job) (raftfleet_backup_point_timestamp_seconds)
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "The last backup of {{ $labels.job }} is old, lacks groups, or is unconfirmed."
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetbackup
+
+      - alert: RaftfleetBackupStale
+        # The nodes report this when the newest point is older than a minute plus three intervals.
+        expr: max by (job) (raftfleet_problems{kind="backup_stale"}) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest point of the continuous backup of {{ $labels.job }} is too old."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/operations/alerts.md#raftfleetbackupstale
 
       - alert: RaftfleetProblem
         expr: max by (job, kind) (raftfleet_problems{kind!~"starting|calls_failing|timer_fail.+|effect_stuck|timers_late|message_waiting|transaction_waiting|memory_short|disk_full|node_slow|certificate|releases_differ|backup_.+"}) > 0

@@ -48,6 +48,19 @@ tests:
         eval_time: 400m
         exp_samples: [{labels: '{alertname="RaftfleetBackup"}', value: 1}]
 
+  - name: a continuous backup replaces the full ones, and later stalls
+    interval: 1m
+    input_series:
+      - {series: 'raftfleet_up{job="shop",instance="a"}', values: "1x460"}
+      - {series: 'raftfleet_backup_last_timestamp_seconds{job="shop",instance="a"}', values: "-120000x60"}
+      - {series: 'raftfleet_backup_point_timestamp_seconds{job="shop",instance="a"}', values: "0+60x400 24000x60"}
+      - {series: 'raftfleet_problems{job="shop",instance="a",kind="backup_stale"}', values: "_x402 1x58"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 400m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 450m
+        exp_samples: [{labels: '{alertname="RaftfleetBackupStale"}', value: 1}]
+
   - name: single groups are in trouble, each with its own alert and no other
     interval: 1m
     input_series:

@@ -44,6 +44,10 @@ type Status struct {
 	Links []ZoneLink `json:"links,omitempty" msgpack:",omitempty"`
 	// NewConsumers has the progress of the consumers that may not have reached all objects yet.
 	NewConsumers []NewConsumer `json:"new_consumers,omitempty" msgpack:",omitempty"`
+	// ContinuousBackup is nil if the fleet has none.
+	ContinuousBackup *ContinuousBackup `json:"continuous_backup,omitempty" msgpack:",omitempty"`
+	// IncompleteRestores are the restores whose groups do not serve yet.
+	IncompleteRestores []IncompleteRestore `json:"incomplete_restores,omitempty" msgpack:",omitempty"`
 	// Joining is set if the node has not joined a fleet yet. All other fields except Node, FleetID and Problems are empty then.
 	Joining *Joining `json:"joining,omitempty"`
 

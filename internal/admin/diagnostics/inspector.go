@@ -77,6 +77,8 @@ type Inspector struct {
 	Types map[string]group.Type
 	// NodeProblems are further problems that only this node knows of.
 	NodeProblems func() []view.Problem
+	// ContinuousBackup is series.Writer.Status.
+	ContinuousBackup func() (*view.ContinuousBackup, []view.Problem)
 	// TokensDigest is httpapi.Server.TokensDigest.
 	TokensDigest func() []byte
 	// Credentials returns what this node presents to other nodes and what it trusts, or nil.

@@ -4,7 +4,19 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
+
+// addBackups describes the continuous backup and the incomplete restores.
+func (in *Inspector) addBackups(s *view.Status, c *catalog.Machine) {
+	var problems []view.Problem
+	s.ContinuousBackup, problems = in.ContinuousBackup()
+	s.Problems = append(s.Problems, problems...)
+	for _, r := range c.Restores().Incomplete() {
+		s.IncompleteRestores = append(s.IncompleteRestores,
+			view.IncompleteRestore{Backup: r.BackupID(), Names: r.Names, Prefix: r.Prefix, Type: r.Type})
+	}
+}
 
 // RestoreProblems names the restores that hold something back. Only the leader of the catalog does, so that each is named once.
 func (in *Inspector) RestoreProblems() (problems []view.Problem) {

@@ -133,6 +133,7 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 	s.NewConsumers = consumers.Describe(c)
 	s.Problems = append(s.Problems, newConsumerProblems(s.NewConsumers, in.Clock.Now())...)
 	s.Problems = append(s.Problems, removedConsumerProblems(consumers.Removed(c))...)
+	in.addBackups(&s, c)
 	table.refused.adviseUpgrade(s.Problems)
 	s.Problems = in.withIsolation(s.Problems, voters, ns, table)
 	return s, nil

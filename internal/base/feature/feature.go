@@ -176,4 +176,6 @@ const (
 	FormerNames Feature = Release8
 	// A group that lingers only for the rejections of an object that never existed can end early.
 	ForgottenRejections Feature = Release8
+	// The catalog names the node that backs up the fleet continuously.
+	ContinuousBackups Feature = Release8
 )

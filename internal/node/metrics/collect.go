@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/base/version"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup/series"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/erase"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes"
@@ -28,6 +29,7 @@ type Sources struct {
 	Wal          *wal.Log
 	Courier      *coordinator.Courier
 	Backups      *backup.Schedule // nil if the node makes none
+	Series       *series.Writer
 	Scrubber     *scrub.Scrubber
 	Eraser       *erase.Eraser
 	Indexes      *indexes.Service
@@ -82,6 +84,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	collectBackups(m.Backups, to)
+	collectSeries(m.Series, to)
 	collectPending(m.Reports, m.Effects, to)
 	collectFailedTimers(m.Reports, m.Types, to)
 	m.collectLedgers(to)
@@ -122,6 +125,19 @@ func collectRejections(groups *control.Groups, types []group.Type, to chan<- pro
 				to <- m
 			}
 		}
+	}
+}
+
+var backupPoint = describe("raftfleet_backup_point_timestamp_seconds",
+	"Start time of the newest point of the continuous backup that this node knows of, or 0 if there is none.")
+
+func collectSeries(w *series.Writer, to chan<- prometheus.Metric) {
+	switch status, _ := w.Status(); {
+	case status == nil:
+	case status.Newest == nil:
+		to <- gauge(backupPoint, 0)
+	default:
+		to <- gauge(backupPoint, float64(status.Newest.Start.UnixMilli())/1e3)
 	}
 }
 

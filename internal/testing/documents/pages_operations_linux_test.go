@@ -39,6 +39,18 @@ var operationPages = part{
 				},
 			},
 		},
+		"continuous": {{
+			path: "docs/operations/backup-continuous.md",
+			// The machine has no S3 server, and its backup is not ten minutes old.
+			start: `join=; local_bucket() { set -- "${@/s3:\/\/bucket//tmp/bucket}"; command "${@/#10m/0s}"; }; ` +
+				`fleetd() { local_bucket fleetd "$@"; }; fleetctl() { local_bucket fleetctl "$@"; }`,
+			before: map[string]string{
+				"fleetctl doctor": awaitHealthy + "; fleetctl group add orders --type counter --replicas 1 -y; " +
+					"until fleetctl backup verify s3://bucket/shop; do sleep 0.5; done",
+				"fleetctl backup restore s3://bucket/shop$": "export FLEET_ADDR=127.0.0.1:7910; nodes b",
+				"fleetctl backup verify":                    "export FLEET_ADDR=127.0.0.1:7920; nodes c",
+			},
+		}},
 		"sql": {
 			{path: "docs/operations/sql.md", before: map[string]string{
 				"curl localhost:8080/users": "until curl -s localhost:8080; do sleep 0.2; done",

@@ -1,0 +1,185 @@
+package series
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+)
+
+func inWorld(t *testing.T, nodes int, shared bool, test func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(1, nodes, shared)
+		defer w.stopAll()
+		test(t, w)
+		w.do(func() {
+			if w.violated != "" {
+				t.Error(w.violated)
+			}
+		})
+	})
+}
+
+// stored returns the number of bases in a node's store, and the age of its newest point.
+func (n *node) stored() (bases int, age time.Duration) {
+	n.do(func() {
+		l := n.bucket.listing(NameOf(n.fleet.History))
+		for _, f := range l.Files {
+			if f.Kind == Base {
+				bases++
+			}
+		}
+		newest, _ := l.At(time.Time{}, l.Whole)
+		age = time.Since(newest.Start)
+	})
+	return bases, age
+}
+
+func reason(w *Writer) string {
+	if _, problems := w.Status(); len(problems) > 0 {
+		return problems[0].Reason
+	}
+	return ""
+}
+
+func TestAnotherNodeTakesOverWithinAMinute(t *testing.T) {
+	for name, fail := range map[string]func(*node){
+		"it stops":             func(n *node) { n.stop() },
+		"it loses its store":   func(n *node) { n.do(func() { n.cutOff = true }) },
+		"it loses the network": func(n *node) { n.do(func() { n.cutOff, n.frozen = true, new(n.fleet) }) },
+	} {
+		for _, shared := range []bool{true, false} {
+			inWorld(t, 3, shared, func(t *testing.T, w *world) {
+				w.nodes[1].holder = false
+				w.nodes[0].start()
+				time.Sleep(5 * time.Second)
+				w.startAll()
+				time.Sleep(3 * time.Minute)
+				fail(w.nodes[0])
+				time.Sleep(time.Minute)
+				status, _ := w.nodes[1].writer.Status()
+				if bases, age := w.nodes[2].stored(); status.Writer != "n3" || bases != 1 || age > 12*time.Second {
+					t.Errorf("%s, shared %t: the writer is %s, with %d bases and a point of %s", name, shared, status.Writer, bases, age)
+				}
+			})
+		}
+	}
+}
+
+func TestNothingIsWrittenBeforeAnUpgradeOrWithoutGroups(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		n := w.nodes[0]
+		w.fleet.Upgraded, w.noGroups = false, true
+		n.start()
+		time.Sleep(2 * time.Minute)
+		if setting := n.see().Setting; setting != "" || !strings.Contains(reason(n.writer), "when all nodes run a release") {
+			t.Errorf("before the upgrade, the setting is %q and the problem %q", setting, reason(n.writer))
+		}
+		w.do(func() { w.fleet.Upgraded = true })
+		time.Sleep(5 * time.Minute)
+		if bases, _ := n.stored(); bases != 0 || reason(n.writer) != "" {
+			t.Errorf("an empty fleet has %d bases, and the problem %q", bases, reason(n.writer))
+		}
+		w.do(func() { w.noGroups = false })
+		time.Sleep(20 * time.Second)
+		if bases, age := n.stored(); bases != 1 || age > 11*time.Second {
+			t.Errorf("%d bases, and a point of %s", bases, age)
+		}
+	})
+}
+
+func TestANodeWithoutTheSettingReportsOnTheBackup(t *testing.T) {
+	inWorld(t, 2, true, func(t *testing.T, w *world) {
+		n, other := w.nodes[0], w.nodes[1].newWriter(scheduler.NewScope(bubble{scheduler.System}))
+		if status, _ := other.Status(); status != nil {
+			t.Errorf("a fleet without the setting has %+v", status)
+		}
+		n.start()
+		time.Sleep(time.Minute)
+		if status, problems := other.Status(); status.Newest == nil || status.Age > 30*time.Second || problems != nil {
+			t.Errorf("%+v, %v", status, problems)
+		}
+		w.do(func() { w.faults[groupMissing] = true })
+		time.Sleep(2 * time.Minute)
+		if got := reason(other); !strings.Contains(got, "s old: group g cannot be read: no quorum") {
+			t.Error(got)
+		}
+		n.stop()
+		time.Sleep(10 * time.Minute)
+		if got := reason(other); !strings.Contains(got, "node n1 wrote it and is gone") {
+			t.Error(got)
+		}
+		w.do(func() { n.writer = other }) // it is back, and does not write
+		status, _ := other.Status()
+		w.do(func() { n.writer = nil })
+		if status != nil {
+			t.Errorf("after the setting was removed: %+v", status)
+		}
+	})
+}
+
+func TestHazard490_ALostFileIsNoticedAndReplaced(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		n := w.nodes[0]
+		n.start()
+		time.Sleep(5 * time.Minute)
+		w.do(func() {
+			if n.bucket.lists != 1 {
+				t.Errorf("the store was listed %d times", n.bucket.lists)
+			}
+			delete(n.bucket.objects, n.bucket.listing(NameOf(w.fleet.History)).Files[0].Name())
+			w.faults[basesFail] = true
+		})
+		time.Sleep(surveyEvery)
+		if got := reason(n.writer); !strings.Contains(got, "no point that can be restored") {
+			t.Errorf("without its base: %q", got)
+		}
+		w.do(func() { clear(w.faults) })
+		time.Sleep(time.Minute)
+		if bases, age := n.stored(); bases != 1 || age > 11*time.Second {
+			t.Errorf("%d bases, and a point of %s", bases, age)
+		}
+	})
+}
+
+func TestHazard490_AnIncrementDuringARestoreOrRewindIsNoPoint(t *testing.T) {
+	for name, change := range map[string]func(*world){
+		"restore": func(w *world) { w.faults[restoring] = true },
+		"rewind":  func(w *world) { w.fleet.Rewind++ },
+	} {
+		inWorld(t, 1, true, func(t *testing.T, w *world) {
+			n := w.nodes[0]
+			n.start()
+			time.Sleep(time.Minute)
+			_, age := n.stored()
+			time.Sleep(w.interval - age%w.interval + 500*time.Millisecond) // into the next increment
+			w.do(func() { change(w) })
+			time.Sleep(2 * time.Second)
+			if _, age := n.stored(); age < w.interval {
+				t.Errorf("%s: the newest point is %s old", name, age)
+			}
+		})
+	}
+}
+
+func TestHazard490_AJumpOfTheClockRemovesNothing(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		n := w.nodes[0]
+		w.interval = time.Minute
+		n.start()
+		time.Sleep(5 * time.Minute)
+		var first File
+		w.do(func() { first, w.skew = n.bucket.listing(NameOf(w.fleet.History)).Points()[0], 1000*time.Hour })
+		time.Sleep(2 * surveyEvery)
+		w.do(func() { w.skew = 0 })
+		time.Sleep(2 * time.Minute)
+		w.do(func() {
+			l := n.bucket.listing(first.Series)
+			if newest, _ := l.Choose(time.Time{}); !l.Whole(first) || time.Since(newest.Start).Abs() > 2*time.Minute {
+				t.Errorf("the first point is whole: %t; the newest one is %s", l.Whole(first), newest.Name())
+			}
+		})
+	})
+}

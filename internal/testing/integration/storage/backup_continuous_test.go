@@ -1,0 +1,85 @@
+package storage_test
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/testbed"
+)
+
+func startContinuous(t *testing.T, b fleet.Backups, nodes int) *fleettest.Fleet {
+	c := fleet.Config{Types: []group.Type{testbed.CounterType}, Logger: slog.New(slog.DiscardHandler), Backups: b}
+	return fleettest.StartOn(t, fleettest.Memory, slices.Repeat([]fleet.Config{c}, nodes)...)
+}
+
+// awaitPoint returns the status of the backup once a node knows a point that has everything up to now.
+func awaitPoint(t *testing.T, n *fleet.Node) (b *view.ContinuousBackup) {
+	t.Helper()
+	for since := time.Now(); time.Since(since) < time.Minute; time.Sleep(time.Second) {
+		s, _ := n.Status(t.Context())
+		if b = s.ContinuousBackup; b != nil && b.Newest != nil && b.Newest.Start.After(since) {
+			return b
+		}
+	}
+	t.Fatalf("there is no new point after a minute: %+v", b)
+	return nil
+}
+
+func TestHazard490_AContinuousBackupOutlastsItsWriterAndItsFleet(t *testing.T) {
+	b := fleet.Backups{Dir: t.TempDir(), Continuous: 5 * time.Second}
+	fleettest.Synctest(t, func(t *testing.T) {
+		lost := startContinuous(t, b, 3)
+		testbed.NoErrors(t, lost.Node(0).AddConsensusGroup(t.Context(), "g", 3, testbed.CounterType))
+		testbed.MustAdd(t, lost.Node(0), "g", 1, 1)
+		first := awaitPoint(t, lost.Node(0))
+
+		writer := slices.IndexFunc(lost.Nodes(), func(n *fleet.Node) bool { return n.Name() == first.Writer })
+		survivor := lost.Node((writer + 1) % 3)
+		lost.Stop(writer)
+		testbed.MustAdd(t, survivor, "g", 1, 2)
+		second := awaitPoint(t, survivor)
+		lost.Stop((writer+1)%3, (writer+2)%3)
+		bases, _ := filepath.Glob(filepath.Join(b.Dir, "*.base"))
+		full, _ := filepath.Glob(filepath.Join(b.Dir, "*.backup"))
+		if second.Writer == first.Writer || len(bases) != 1 || len(full) != 0 {
+			t.Errorf("%s and %s have written the bases %q and the full backups %q", first.Writer, second.Writer, bases, full)
+		}
+
+		n := startContinuous(t, b, 3).Node(0)
+		time.Sleep(3 * b.Continuous) // it must not begin a series of empty points
+		restore := func(point view.PointOptions, o view.RestoreOptions) {
+			t.Helper()
+			r, _, err := b.OpenPoint(t.Context(), point)
+			testbed.NoErrors(t, err)
+			defer r.Close()
+			_, err = n.Restore(t.Context(), r, o)
+			testbed.NoErrors(t, err)
+		}
+		restore(view.PointOptions{}, view.RestoreOptions{})
+		testbed.MustAdd(t, n, "g", 0, 2)
+
+		third, old := awaitPoint(t, n), view.PointOptions{At: first.Newest.End, Series: first.Newest.Series}
+		if _, _, err := b.OpenPoint(t.Context(), view.PointOptions{}); !errors.Is(err, group.ErrInvalidArgument) {
+			t.Errorf("with two series: %v", err)
+		}
+		restore(old, view.RestoreOptions{Selection: view.Selection{Names: []string{"g"}}, As: "before"})
+		testbed.MustAdd(t, n, "before", 0, 1)
+
+		testbed.NoErrors(t, os.Remove(bases[0]))
+		_, _, missing := b.OpenPoint(t.Context(), old)
+		points, err := b.Points(t.Context())
+		if !errors.Is(missing, fs.ErrNotExist) || err != nil || len(points) == 0 || points[0].Series != third.Newest.Series {
+			t.Errorf("without the old base: %v; the points are %v, %v", missing, points, err)
+		}
+	})
+}
