@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -106,7 +105,7 @@ func newBackupCreate(a *app) *cobra.Command {
 		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in, file := a.storage(cmd.Context()), args[0]
-			base, err := listOf(in, since, cmd.Flags().Changed("recipients"))
+			base, err := readEarlier(in, since, cmd.Flags().Changed("recipients"))
 			if err != nil {
 				return err
 			}
@@ -118,16 +117,10 @@ func newBackupCreate(a *app) *cobra.Command {
 				line := func() string { return byteSize(to.bytes.Load()) + " have arrived" }
 				return a.showing(line, func() error {
 					return a.long(cmd, func(ctx context.Context, c *httpapi.Client) error {
-						var list io.Reader
-						if base != nil {
-							pipe := base() // each attempt reads its own
-							defer pipe.Close()
-							list = pipe
-						}
-						return c.Backup(ctx, selected, list, func(from io.Reader) error {
+						return base.backUp(ctx, c, selected, func(from io.Reader) error {
 							events, unread := c.Events(ctx, 0, false)                     // now, since a node keeps only the newest
 							head, entries, err := backup.ReadList(io.TeeReader(from, to)) // this also verifies it
-							made = backup.Describe(head, entries)
+							made = base.describe(head, entries)
 							if err == nil && !head.Verdict.Checked {
 								made.Unconfirmed = a.unconfirmedByEvents(made.ID, events, unread)
 							}
@@ -199,35 +192,6 @@ func (a *app) unconfirmedByEvents(id string, events []view.Event, unread error) 
 		}
 	}
 	return reasons
-}
-
-// listOf returns a function that opens what the node needs to know of an earlier backup, or nil without one.
-func listOf(in *storage, path string, encrypts bool) (func() io.ReadCloser, error) {
-	if path == "" {
-		return nil, nil
-	}
-	path, err := in.resolve(path)
-	if err != nil {
-		return nil, err
-	}
-	f, err := in.Open(path)
-	if err != nil {
-		return nil, usagef("give an earlier backup that can be read", "--since: %v", err)
-	}
-	defer f.Close()
-	head, entries, err := backup.ReadBase(f)
-	if err != nil {
-		return nil, in.suggestOlder(failure(fmt.Sprintf("--since %s: %v", path, err), "make a full backup, without --since", httpapi.KindUnhealthy))
-	}
-	if head.Encrypted && !encrypts {
-		fmt.Fprintln(in.app.errs, "warning: the earlier backup is encrypted, but this one will not be: give --recipients again to encrypt it")
-	}
-	return func() io.ReadCloser {
-		list, to := io.Pipe()
-		own := slices.Clone(entries) // WriteList sorts them
-		go func() { to.CloseWithError(backup.WriteList(to, head, own)) }()
-		return list
-	}, nil
 }
 
 // writeNew creates a file, but does not replace one.

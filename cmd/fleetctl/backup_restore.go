@@ -43,10 +43,15 @@ func newBackupInspect(a *app) *cobra.Command {
 			if err != nil {
 				return in.suggestOlder(backupError(fmt.Errorf("%s: %w", file, err)))
 			}
+			if !head.ListsAll() {
+				if head, entries, err = in.listChain(file, head, entries); err != nil {
+					fmt.Fprintln(a.errs, "warning: only the groups that have changed are listed: "+quote.Line(err.Error()))
+				}
+			}
 			shown := []backup.Entry{}
 			for _, some := range entries {
 				for _, e := range some.Each() {
-					if selected.Has(e.Name, e.Type) {
+					if e.Place != backup.Hidden && selected.Has(e.Name, e.Type) {
 						shown = append(shown, e)
 					}
 				}
@@ -57,6 +62,9 @@ func newBackupInspect(a *app) *cobra.Command {
 			fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("backup %s of %s, written by node %s of fleet %s", head.ID, moment(head.Created), head.Node, head.Fleet)))
 			if head.Base != nil {
 				fmt.Fprintf(a.errs, "based on backup %s of %s\n", quote.Line(head.Base.ID), moment(head.Base.Created))
+			}
+			if head.Fuzzy {
+				fmt.Fprintln(a.errs, "it is a base of a continuous backup, and can be restored only together with an increment")
 			}
 			a.warnIfUnconfirmed(head.Verdict.Unconfirmed)
 			g := &grid{header: []string{"NAME", "TYPE", "GROUP ID", "INDEX", "BYTES", "PLACE", "KEPT", "ERROR"}, spare: true}

@@ -223,6 +223,9 @@ func (s *storage) verifyEncrypted(files []string) (found verified, err error) {
 		if f.Close(); err != nil {
 			return found, backupError(fmt.Errorf("%s: %w", path, err))
 		}
+		if head.Fuzzy && path == files[0] {
+			return found, backupError(fmt.Errorf("%s: %w", path, backup.ErrFuzzy))
+		}
 		has := backup.Describe(head, entries)
 		found.Restored = view.Restored{Groups: has.Groups, Damaged: []string{}, Missing: []string{}, Unconfirmed: has.Unconfirmed}
 		found.checked = head.Verdict.Checked

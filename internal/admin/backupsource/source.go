@@ -59,8 +59,11 @@ func Open(ctx context.Context, open func() io.ReadCloser) (*Source, error) {
 	s := &Source{open: open, groups: make(map[string]*stored), moment: newMoment()}
 	var found *survey
 	chain, err := s.read(ctx, func(head *backup.Head) error {
-		if head.Program != nil {
-			s.program = *head.Program
+		program, err := s.programOf(ctx, head)
+		if err != nil {
+			return err
+		} else if program != nil {
+			s.program = *program
 		}
 		found = newSurvey(s.program, head.Groups)
 		return nil
@@ -84,6 +87,17 @@ func Open(ctx context.Context, open func() io.ReadCloser) (*Source, error) {
 	}
 	s.head, s.unlisted, s.tables, s.found = chain.Head, !listed, found.tables(), found
 	return s, nil
+}
+
+// programOf may have to look into the earlier files, since an increment repeats no program.
+func (s *Source) programOf(ctx context.Context, head *backup.Head) (*backup.Program, error) {
+	if head.Program != nil || !head.Sparse {
+		return head.Program, nil
+	}
+	files := s.open()
+	defer files.Close()
+	defer context.AfterFunc(ctx, func() { files.Close() })()
+	return backup.FindProgram(files)
 }
 
 // Schema implements relation.Source.

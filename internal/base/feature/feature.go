@@ -178,4 +178,6 @@ const (
 	ForgottenRejections Feature = Release8
 	// The catalog names the node that backs up the fleet continuously.
 	ContinuousBackups Feature = Release8
+	// Nodes keep journals of the groups that change, so a backup can list only those, or be a base without a cut.
+	SparseBackups Feature = Release8
 )

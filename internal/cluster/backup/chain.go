@@ -29,16 +29,12 @@ type Chain struct {
 	spool   spool
 	rows    map[ident.GroupID]rowPatches
 	state   io.Reader // of the present group
-
-	archives  map[string]bool // the names of those that were passed
-	postponed []postponedGroup
 }
 
 // NewChain reads the beginning of the newest backup. The error is ErrFuzzy if that cannot be restored by itself.
 func NewChain(from io.Reader) (*Chain, error) {
 	c := &Chain{from: bufio.NewReaderSize(from, 64<<10), end: io.EOF}
-	c.wanted, c.archives = make(map[ident.GroupID]Entry), make(map[string]bool)
-	c.rows = make(map[ident.GroupID]rowPatches)
+	c.wanted, c.rows = make(map[ident.GroupID]Entry), make(map[ident.GroupID]rowPatches)
 	var err error
 	if c.present, err = c.newReader(); err != nil {
 		return nil, err
@@ -72,21 +68,17 @@ func (c *Chain) Next() (*Group, error) {
 			return g, err
 		}
 	}
-	if len(c.postponed) > 0 {
-		return c.nextPostponed(), nil
-	}
 	return nil, c.end
 }
 
 // take decides what becomes of a state in the present file. It returns the group if Read now gives its state.
-func (c *Chain) take(stored *Group) (*Group, error) {
+func (c *Chain) take(g *Group) (*Group, error) {
 	c.state = c.present
 	if c.present.rowPatch { // each kind of patch waits for the whole state, and is applied to it below
-		return nil, c.keepRows(stored)
+		return nil, c.keepRows(g)
 	} else if c.present.patch {
-		return nil, c.keepPatch(stored)
+		return nil, c.keepPatch(g)
 	}
-	g := stored
 	if c.list.decides(g.ID) {
 		now, wanted := c.wanted[g.ID]
 		if now.chunked() {
@@ -95,11 +87,6 @@ func (c *Chain) take(stored *Group) (*Group, error) {
 			return nil, nil
 		}
 		g, c.state = &now.Group, c.withRows(g)
-	}
-	if g.Kept {
-		c.archives[g.Name] = true
-	} else if (g.AfterArchive || stored.AfterArchive) && !c.archives[g.Name] && c.selected(g) {
-		return nil, c.postpone(g)
 	}
 	return g, nil
 }

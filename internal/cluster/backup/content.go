@@ -87,6 +87,18 @@ type Head struct {
 // ListsAll reports whether the list has all groups. It needs the verdict.
 func (h *Head) ListsAll() bool { return !h.Sparse || h.Verdict.ListsAll }
 
+// Boots returns Processes, which a sparse backup has only in its marks.
+func (h *Head) Boots() map[ident.NodeID]uint64 {
+	if h.Processes != nil || h.Verdict.Marks == nil {
+		return h.Processes
+	}
+	boots := make(map[ident.NodeID]uint64)
+	for node, at := range h.Verdict.Marks.Journals {
+		boots[node] = at.Boot
+	}
+	return boots
+}
+
 // FollowRule is a catalog.FollowRule.
 type FollowRule struct {
 	Type   string `json:"type,omitempty"`
@@ -201,8 +213,6 @@ type Group struct {
 	Unused []string `json:"unused,omitempty"`
 	// Unsettled says that the next backup must read the group, even if no journal names it.
 	Unsettled bool `json:"unsettled,omitempty"`
-	// AfterArchive says that an archive has the same name. A restore must add that first, although an older file may have it.
-	AfterArchive bool `json:"after_archive,omitempty"`
 
 	// Steady says that a majority of the members has run since the base, so the indexes of the base are those of the same log.
 	Steady bool `json:"-"`

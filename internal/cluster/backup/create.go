@@ -99,7 +99,7 @@ func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted [
 			w.List(e.inBase(e.Group))
 		}
 	}
-	// Kept states come first. When they are restored, no group has their names yet.
+	// Kept states come first, because earlier releases can restore them only while no group has their names.
 	first := slices.IndexFunc(changed, func(g Group) bool { return !g.Kept })
 	if first < 0 {
 		first = len(changed)

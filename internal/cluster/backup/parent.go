@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -40,6 +41,18 @@ func ReadParent(from io.Reader) (*Parent, error) {
 	}
 	head.Verdict.ListsAll = head.Sparse && list.complete
 	return &Parent{Head: head, Entries: list.all()}, nil
+}
+
+// Describe says what a child has. If the parent has all groups, the result is exact also where Count has had to guess.
+func (p *Parent) Describe(child Head, entries []Entry) view.Backup {
+	if child.ListsAll() || !p.Head.ListsAll() {
+		return Describe(child, entries)
+	}
+	var list mergedList
+	list.add(entries, false)
+	list.add(p.Entries, true)
+	child.Verdict.ListsAll = true
+	return Describe(child, list.entries)
 }
 
 // Excerpt returns what an increment needs while the changes are known: the groups that it must read, and the large states.
@@ -81,12 +94,17 @@ func (p *Parent) WriteExcerpt(to io.Writer) error {
 	return WriteList(to, short.Head, short.Entries)
 }
 
-// Count returns the totals of a sparse child with a list. used and unused count the groups of the fleet at its cut.
+// Count returns the totals of a sparse child that has asked for some groups and written a list. used and unused count
+// the groups of the fleet at its cut.
 //
 // Bytes is exact if the parent has all changed groups. Otherwise a group counts as having had its present size, and
 // a removed one as having had none.
-func (p *Parent) Count(list []Entry, used, unused int) Totals {
-	t := Totals{Groups: used + unused, Unchanged: used}
+func (p *Parent) Count(asked []Group, list []Entry, used, unused int) Totals {
+	t := Totals{Groups: used + unused - len(asked), Unchanged: used - len(asked)}
+	wasAsked := make(map[ident.GroupID]bool, len(asked))
+	for i := range asked {
+		wasAsked[asked[i].ID] = true
+	}
 	if before := p.Head.Verdict.Totals; before != nil {
 		t.Bytes = before.Bytes
 	}
@@ -103,12 +121,11 @@ func (p *Parent) Count(list []Entry, used, unused int) Totals {
 			before = e.Bytes
 		}
 		t.Bytes += e.Bytes - before
-		switch e.Place {
-		case Missing:
-			t.Groups--
-			t.Unchanged--
-		case Here, Patched, RowsPatched:
-			t.Unchanged--
+		if e.Place == InBase && wasAsked[e.ID] {
+			t.Unchanged++
+			t.Groups++
+		} else if e.Place != InBase && e.hasState() {
+			t.Groups++
 		}
 	}
 	return t
@@ -123,15 +140,14 @@ func Child(head Head, list, unlisted []Entry) *Parent {
 // if there is none.
 func FindProgram(from io.Reader) (*Program, error) {
 	in := bufio.NewReaderSize(from, 64<<10)
-	for sum := ""; ; {
+	for {
 		r, err := NewReader(in)
-		if err != nil {
+		if errors.Is(err, ErrNotBackup) { // a Chain says which file is missing
+			return nil, nil
+		} else if err != nil {
 			return nil, err
 		}
-		if sum != "" && r.Head.ProgramSum != sum {
-			return nil, nil
-		}
-		if sum = r.Head.ProgramSum; r.Head.Program != nil || !r.Head.Sparse {
+		if r.Head.Program != nil || r.Head.ProgramSum == "" || !r.Head.Sparse {
 			return r.Head.Program, nil
 		}
 		for !r.finished {

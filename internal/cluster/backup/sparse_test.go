@@ -104,14 +104,6 @@ func TestEachGroupComesFromTheNewestFileThatMentionsIt(t *testing.T) {
 	c.add(changed()).has("u4")
 }
 
-func TestAnArchiveComesBeforeTheGroupOfItsNameInANewerFile(t *testing.T) {
-	c := &chain{t: t, states: map[ident.GroupID]string{2: "archived", 3: noise(1, 100<<10), 4: "b"}}
-	archive, living := groupAt("a", 2, 1), groupAt("a", 3, 1)
-	archive.Kept, living.AfterArchive = true, true
-	c.add(backup.Job{Groups: []backup.Group{archive}}).add(changed(groupAt("b", 4, 1))).add(changed(living))
-	c.has("b4", "a2", "a3")
-}
-
 func TestLinksPatchLargeStatesAndRepeatNoSums(t *testing.T) {
 	c := &chain{t: t, states: map[ident.GroupID]string{2: noise(1, 3<<20)}}
 	c.add(backup.Job{Groups: []backup.Group{groupAt("a", 2, 1)}})

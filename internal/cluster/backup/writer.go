@@ -68,7 +68,7 @@ func newWriter(to io.Writer, head Head, format int) (*Writer, error) {
 	}
 	// Anybody can read an envelope, and the names of fields and the states of new groups are part of what it protects.
 	if program, _ := json.Marshal(head.Program); isEnvelope(format) || len(program) > maxProgram {
-		head.Program = nil
+		head.Program, head.ProgramSum = nil, ""
 	}
 	line := []byte(firstLine(format, head.ID))
 	w := &Writer{Verdict: head.Verdict, to: to, format: format, seed: crc32.Checksum(line, castagnoli), sum: sha256.New(), state: sha256.New()}
@@ -193,6 +193,9 @@ func (w *Writer) Void() error {
 
 // List adds a group whose state is not in this backup.
 func (w *Writer) List(e Entry) { w.entries = append(w.entries, e) }
+
+// Listed returns the list so far, in no order.
+func (w *Writer) Listed() []Entry { return w.entries }
 
 // Close ends the backup with the list of its groups, and returns the list, sorted by name. It does not close the stream below.
 func (w *Writer) Close() ([]Entry, error) {

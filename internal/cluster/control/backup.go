@@ -5,14 +5,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
-	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
@@ -46,19 +48,25 @@ type backupRun struct {
 	started time.Time
 	options view.BackupOptions
 	to      io.Writer
-	on      backup.Head // of the base, or zero
-	base    []backup.Entry
+	on      *backup.Parent // empty in a full backup and in a base
+	link    bool           // it is part of a series
 	head    backup.Head
 	out     *backup.Writer
 	table   *backupTable
 	turn    turn
+
+	// These belong to the last attempt.
+	inventory *inventory
+	unlisted  []backup.Entry // see backup.Job.Run
 }
+
+func (b *backupRun) isBase() bool { return b.link && b.on.Head.ID == "" }
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
 func (ctl *Backups) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (_ view.Backup, err error) {
-	b := &backupRun{id: id, options: o, to: w}
+	b := &backupRun{id: id, options: o, to: w, on: new(backup.Parent)}
 	if o.Since != nil {
-		if b.on, b.base, err = backup.ReadBase(o.Since); err != nil {
+		if b.on, err = backup.ReadParent(o.Since); err != nil {
 			return view.Backup{}, fmt.Errorf("read the backup that this one is based on: %w", err)
 		}
 	}
@@ -66,12 +74,13 @@ func (ctl *Backups) Backup(ctx context.Context, w io.Writer, id string, o view.B
 	return link.Backup, err
 }
 
-// WriteLink is a backup.LinkWriter.
+// WriteLink is a backup.LinkWriter. The error is router.ErrVersionBehind while the fleet lacks feature.SparseBackups.
 func (ctl *Backups) WriteLink(ctx context.Context, w io.Writer, id string, on *backup.Parent) (backup.Link, error) {
-	b := &backupRun{id: id, to: w}
-	if on != nil {
-		b.on, b.base, b.turn.short = on.Head, on.Entries, true
+	if !ctl.Versions.FleetHas(feature.SparseBackups) {
+		return backup.Link{}, router.ErrVersionBehind
 	}
+	b := &backupRun{id: id, to: w, link: true, on: cmp.Or(on, new(backup.Parent))}
+	b.turn.short = on != nil
 	return ctl.write(ctx, b)
 }
 
@@ -82,21 +91,71 @@ func (ctl *Backups) write(ctx context.Context, b *backupRun) (backup.Link, error
 	}
 	defer release()
 	b.table, b.started = table, ctl.Clock.Now().UTC()
-	if b.head.Verdict, err = ctl.attemptBackups(ctx, b); err != nil {
+	before := ctl.lastRewind()
+	var v backup.Verdict
+	if b.isBase() {
+		_, err = ctl.writeGroups(ctx, b, append(ctl.Peers.Active(), ctl.ID), (*states).fuzzy)
+	} else {
+		v, err = ctl.attemptBackups(ctx, b)
+	}
+	if err != nil {
 		if b.out != nil {
 			b.out.Fail(err)
 		}
 		return backup.Link{}, err
 	}
-	for _, why := range b.head.Verdict.Unconfirmed {
+	for _, why := range v.Unconfirmed {
 		ctl.Log.Warn("a backup is unconfirmed", "backup", b.id, "reason", why)
 		ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + b.id + ": " + why})
 	}
-	b.head.Verdict.Checked, b.head.Verdict.Ended = true, ctl.Clock.Now().UTC()
-	b.out.Verdict = b.head.Verdict
+	if b.turn.short {
+		v.Unconfirmed = append(v.Unconfirmed, ctl.halfDone(ctx, b.inventory.table, before)...)
+	}
+	v.Checked, v.Ended = true, ctl.Clock.Now().UTC()
+	return b.finish(v)
+}
+
+// finish writes the list and the verdict.
+func (b *backupRun) finish(v backup.Verdict) (backup.Link, error) {
+	in := b.inventory
+	v.ListsAll, v.Marks = b.head.Sparse && !in.job.Sparse, in.marks
+	if in.job.Sparse {
+		used, unused := 0, 0
+		for name, n := range in.counts {
+			used, unused = used+n-in.unused[name], unused+in.unused[name]
+		}
+		v.Totals = new(b.on.Count(in.job.Groups, b.out.Listed(), used, unused))
+	} else if v.Marks != nil {
+		all := backup.Describe(backup.Head{}, b.out.Listed())
+		v.Totals = &backup.Totals{Groups: all.Groups, Unchanged: all.Unchanged, Bytes: all.Bytes}
+	}
+	b.head.Verdict, b.out.Verdict = v, v
 	entries, err := b.out.Close()
-	parent := &backup.Parent{Head: b.head, Entries: entries}
-	return backup.Link{Backup: backup.Describe(b.head, entries), Parent: parent}, err
+	link := backup.Link{Backup: backup.Describe(b.head, entries)}
+	if b.link {
+		link.Parent = backup.Child(b.head, entries, b.unlisted)
+	}
+	return link, err
+}
+
+func (ctl *Backups) lastRewind() (r catalog.Rewind) {
+	if c := ctl.Catalog.View(); c != nil {
+		r = c.Rewind()
+	}
+	return r
+}
+
+// halfDone returns the reasons why an increment is no point although its cut may be sound. A restore of it would have only
+// a part of an operator's change, and nothing would complete that. before is the last rewind when the increment began.
+func (ctl *Backups) halfDone(ctx context.Context, c *router.Complete, before catalog.Rewind) (reasons []string) {
+	for _, r := range c.Restores().Incomplete() {
+		reasons = append(reasons, "the restore of some groups from backup "+r.BackupID()+" was not complete")
+	}
+	ctl.Router.CatchUpBriefly(ctx)
+	if before.Stage != catalog.RewindOver || ctl.lastRewind().Number != before.Number {
+		reasons = append(reasons, "a rewind was running")
+	}
+	return slices.Compact(reasons)
 }
 
 // attemptBackups waits for its turn, and repeats a disturbed backup while it can. The result is disturbed only if the caller should repeat it.
@@ -134,91 +193,82 @@ func (ctl *Backups) attemptBackups(ctx context.Context, b *backupRun) (backup.Ve
 
 // attemptBackup makes a cut, and writes all of the backup but its end. The verdict counts also with an error.
 func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.Verdict, _ error) {
-	o := b.options
-	open := ctl.finishCommits(ctx, o.Selection)
+	open := ctl.finishCommits(ctx, b.options.Selection)
 	cut, endCut := ctl.cuts.beginCut(ctx, &b.turn)
 	defer endCut()
-	c, err := b.table.complete(ctx)
+	atCut := func(s *states) backup.Source { return s.atCut(cut.number) }
+	source, err := ctl.writeGroups(ctx, b, slices.Sorted(maps.Keys(cut.told)), atCut)
 	if err != nil {
 		return v, err
-	}
-	if err := refuseWhileRestored(c); err != nil {
-		return v, err
-	}
-	head := backup.Head{
-		ID: b.id, Created: ctl.Clock.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Selected: backup.SelectedBy(o.Selection),
-		Restored: c.Restored(), Started: b.started,
-		NextGroup: c.NextGroup(), Groups: make(map[string]int), Limits: planner.Changed(c.Settings()),
-		Histories: make(map[string]backup.HistoryPolicy),
-	}
-	restores := c.Restores()
-	head.EffectsPaused = restores.PauseAll()
-	for _, r := range c.FollowRules() {
-		head.Follow = append(head.Follow, backup.FollowRule(r))
-	}
-	if b.on.ID != "" {
-		if b.on.Fleet != head.Fleet || b.on.Restored != head.Restored { // the same indexes can stand for other states
-			return v, fmt.Errorf("backup %s is of another fleet, or of a time before the data folders were restored: make a full backup: %w", b.on.ID, catalog.ErrRefused)
-		}
-		head.Base = &backup.Base{ID: b.on.ID, Created: b.on.Created}
-	}
-	unused := unusedGroups(c, o.Selection) // before the others: one that is used meanwhile is in both
-	for _, e := range unused {
-		head.Groups[e.Type] += e.NumUnused()
-	}
-	var kept, living []backup.Group
-	for g := range c.EachGroup() { // of one moment, so that no group is missed while it becomes an archive
-		switch {
-		case g.Phase == catalog.Loading, g.Type == globalindex.ShardType, !o.Has(g.Name, g.Type), g.Phase == catalog.Archived && !o.All():
-			continue
-		case g.Phase == catalog.Archived:
-			kept = append(kept, describe(g, restores))
-		default:
-			living = append(living, describe(g, restores))
-		}
-		head.Groups[g.Type]++
-	}
-	for _, h := range c.AllHistories() {
-		if o.All() || head.Groups[h.Type] > 0 {
-			head.Histories[h.Type] = backup.HistoryPolicy{Keep: h.Policy().Keep, MaxBytes: h.Policy().Limit, Overridden: h.Overridden}
-		}
-	}
-	if err := refuseWhileRestored(c); err != nil { // one may have begun meanwhile
-		return v, err
-	}
-	groups, source := append(kept, living...), &states{States: ctl.states, table: b.table, ends: ctl.logEnds(ctx)}
-	if b.turn.short {
-		source.hurry()
-	}
-	head.Processes = source.ends.processes()
-	// A folder can go back in time only between two processes, and then an index can stand for another state. So an index shows that a
-	// group is unchanged only if most of its members have run since the base. The states of the others are compared.
-	steady := source.ends.of(b.on.Processes)
-	for i := range groups {
-		if g, ok := c.GroupByID(groups[i].ID); ok && lastIndex(g, steady) != 0 {
-			groups[i].Index = lastIndex(g, source.ends)
-		}
-	}
-	if b.out == nil {
-		head.Program = describeProgram(ctl.types, &head, unused)
-		if b.out, err = backup.NewWriterOn(b.to, head, b.base); err != nil {
-			return v, err
-		}
-		b.head = head
-		until := ctl.Exec.Monotonic() + int64(heldTime)
-		b.out.Hold(func(bytes int) bool { return bytes < heldBytes && ctl.Exec.Monotonic() < until })
-	}
-	if err = backup.Create(ctx, ctl.Exec, b.out, groups, b.base, source.atCut(cut.number)); err != nil {
-		return v, err
-	}
-	for _, g := range unused {
-		b.out.List(backup.Entry{Group: g, Place: backup.Unused})
 	}
 	if v, err = ctl.cuts.checkCut(ctx, cut, source); err == nil {
 		ctl.judgeCommits(&v, open, cut)
 		v.Disturbed = v.Disturbed || source.lostCut()
 	}
 	return v, err
+}
+
+// writeGroups writes the head, unless an earlier attempt has, and the states. It asks the journals of the given nodes.
+func (ctl *Backups) writeGroups(
+	ctx context.Context, b *backupRun, nodes []ident.NodeID, sourceOf func(*states) backup.Source,
+) (*states, error) {
+	in, err := ctl.takeInventory(ctx, b, nodes)
+	if err != nil {
+		return nil, err
+	}
+	if b.out == nil {
+		b.head = ctl.headOf(b, in)
+		if b.out, err = backup.NewWriterOn(b.to, b.head, b.on.Entries); err != nil {
+			return nil, err
+		}
+		if until := ctl.Exec.Monotonic() + int64(heldTime); !b.isBase() {
+			b.out.Hold(func(bytes int) bool { return bytes < heldBytes && ctl.Exec.Monotonic() < until })
+		}
+	}
+	source := &states{States: ctl.states, table: b.table, ends: in.ends}
+	if b.turn.short {
+		source.hurry()
+	}
+	b.inventory, in.job.Read = in, in.marking(sourceOf(source))
+	if b.unlisted, err = in.job.Run(ctx, ctl.Exec, b.out); err != nil {
+		return nil, err
+	}
+	for _, e := range in.names {
+		b.out.List(e)
+	}
+	return source, nil
+}
+
+func (ctl *Backups) headOf(b *backupRun, in *inventory) backup.Head {
+	c, o, on := in.table, b.options, &b.on.Head
+	head := backup.Head{
+		ID: b.id, Created: ctl.Clock.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name,
+		Partial: !o.All(), Selected: backup.SelectedBy(o.Selection), Restored: c.Restored(), Started: b.started,
+		NextGroup: c.NextGroup(), Groups: in.counts, Limits: planner.Changed(c.Settings()),
+		Histories: make(map[string]backup.HistoryPolicy), EffectsPaused: c.Restores().PauseAll(),
+		Sparse: in.job.Sparse, Fuzzy: b.isBase(),
+	}
+	if on.ID != "" {
+		head.Base = &backup.Base{ID: on.ID, Created: on.Created}
+	}
+	for _, r := range c.FollowRules() {
+		head.Follow = append(head.Follow, backup.FollowRule(r))
+	}
+	for _, h := range c.AllHistories() {
+		if o.All() || head.Groups[h.Type] > 0 {
+			head.Histories[h.Type] = backup.HistoryPolicy{Keep: h.Policy().Keep, MaxBytes: h.Policy().Limit, Overridden: h.Overridden}
+		}
+	}
+	head.Program = describeProgram(ctl.types, &head, in.unused)
+	if in.marks != nil {
+		head.ProgramSum = shortHash(head.Program)
+	}
+	if !head.Sparse {
+		head.Processes = in.ends.processes()
+	} else if head.ProgramSum == on.ProgramSum {
+		head.Program = nil
+	}
+	return head
 }
 
 // refuseWhileRestored refuses a backup of a fleet that has only a part of its groups back.
@@ -236,27 +286,6 @@ func describe(g *catalog.Group, restores catalog.Restores) backup.Group {
 		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), EffectsPaused: restores.Pause(g)}
 }
 
-// unusedGroups returns the selected groups that nobody has used yet, many in one record.
-func unusedGroups(c *router.Complete, selected view.Selection) (all []backup.Group) {
-	const page = 1000
-	open := make(map[*catalog.Spec]int) // the record that takes more names
-	for list := c.List("", page, true); len(list) > 0; list = c.List(list[len(list)-1].Name, page, true) {
-		for _, one := range list {
-			if !one.Unused() || one.Type == globalindex.ShardType || !selected.Has(one.Name, one.Type) {
-				continue
-			}
-			at, known := open[one.Spec]
-			if !known || all[at].NumUnused() == backup.MaxUnused {
-				at, open[one.Spec] = len(all), len(all)
-				all = append(all, backup.Group{Name: one.Name, Type: one.Type, Replicas: one.Replicas, Config: []byte(one.Config),
-					Require: one.Labels.Require.Map(), PreferLeader: one.Labels.PreferLeader.Map()})
-			}
-			all[at].AddUnused(one.Name)
-		}
-	}
-	return all
-}
-
 // logEnds has the ends of all members' logs, by node.
 type logEnds map[ident.NodeID]map[ident.GroupID]engine.LogEnd
 
@@ -264,12 +293,14 @@ func (ctl *Backups) logEnds(ctx context.Context) logEnds {
 	ends := make(logEnds)
 	nodes := append(ctl.Peers.Active(), ctl.ID)
 	// With a million members, an answer has 40 MB. Without it, the backup would wake all of their groups, so it is worth waiting for.
-	rpc.AskAll(ctx, ctl.Client, nodes, []byte{byte(rpc.OpLogEnds)}, rpc.ServeTimeout, func(from ident.NodeID, has map[ident.GroupID]engine.LogEnd, err error) {
-		if err == nil {
-			ends[from] = has
-		}
-	})
+	rpc.AskAll(ctx, ctl.Client, nodes, []byte{byte(rpc.OpLogEnds)}, rpc.ServeTimeout, ends.take)
 	return ends
+}
+
+func (ends logEnds) take(from ident.NodeID, has map[ident.GroupID]engine.LogEnd, err error) {
+	if err == nil {
+		ends[from] = has
+	}
 }
 
 // LogEnds answers OpLogEnds.
@@ -277,9 +308,13 @@ func (ctl *Backups) LogEnds(ctx context.Context) (map[ident.GroupID]engine.LogEn
 	ctl.Snapshots.RememberChangedKeys() // every backup asks before it reads a state
 	ends, err := ctl.Directory.LogEnds(ctx)
 	if err == nil {
-		ends[noGroup] = engine.LogEnd{Boot: ctl.Boot, Full: ctl.Health.DiskFull(ctl.ID)}
+		ends[noGroup] = ctl.processEnd()
 	}
 	return ends, err
+}
+
+func (ctl *Backups) processEnd() engine.LogEnd {
+	return engine.LogEnd{Boot: ctl.Boot, Full: ctl.Health.DiskFull(ctl.ID)}
 }
 
 // noGroup is the key under which an answer has the process of its node.

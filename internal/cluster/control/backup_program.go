@@ -18,14 +18,14 @@ import (
 const maxNewState = 64 << 10
 
 // describeProgram returns what a query of a backup cannot learn from the stored states. A partial backup describes only the types that it has.
-func describeProgram(types map[string]group.Type, head *backup.Head, unused []backup.Group) *backup.Program {
+func describeProgram(types map[string]group.Type, head *backup.Head, unused map[string]int) *backup.Program {
 	p := &backup.Program{Tables: projection.Describe(types), NewStates: make(map[string][]byte)}
 	p.Tables = slices.DeleteFunc(p.Tables, func(t relation.Table) bool {
 		return t.Type == globalindex.ShardType || head.Partial && head.Groups[t.Type] == 0
 	})
 	for _, name := range slices.Sorted(maps.Keys(head.Groups)) {
 		t := types[name]
-		if t == nil || typedef.Of(t) == nil && !slices.ContainsFunc(unused, func(g backup.Group) bool { return g.Type == name }) {
+		if t == nil || typedef.Of(t) == nil && unused[name] == 0 {
 			continue
 		}
 		if state := snapshotOfNew(t); state != nil {

@@ -103,6 +103,7 @@ type Request struct {
 	Rivals   *RivalsRequest   `msgpack:"v,omitempty"`
 	Long     *LongCut         `msgpack:"long,omitempty"`
 	Small    *SmallRequest    `msgpack:"small,omitempty"`
+	Journal  *JournalRequest  `msgpack:"journal,omitempty"`
 
 	PlanRecovery bool `msgpack:"y,omitempty"`
 	ShortTurn    bool `msgpack:"turn,omitempty"` // asks for a turnReport
@@ -240,6 +241,8 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 			return rpc.Encoded(true, nil)
 		case r.Small != nil:
 			return rpc.Encoded(ctl.States.serveSmall(ctx, r.Small))
+		case r.Journal != nil:
+			return ctl.Backups.serveJournal(ctx, r.Journal)
 		case r.ShortTurn:
 			return rpc.Encoded(ctl.Backups.turns.report(nil), nil)
 		case r.Rivals != nil:

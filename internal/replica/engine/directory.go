@@ -77,8 +77,7 @@ func (h *Directory) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, erro
 		_, err := ask(ctx, l, func() (none struct{}, _ error) {
 			for _, m := range l.inOrder() {
 				if m.running() {
-					s := m.core.Status()
-					all[m.spec.Group] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: s.Durable, DurableTerm: s.DurableTerm, Member: m.spec.Member}
+					all[m.spec.Group] = m.logEnd()
 				}
 			}
 			return none, nil
@@ -91,7 +90,7 @@ func (h *Directory) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, erro
 	defer v.Close()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
 		if !c.Changing {
-			all[g] = LogEnd{Last: n.Last(), Config: n.ConfigIndex, Member: c.Member, Tail: n.Tail > 0}
+			all[g] = unloadedLogEnd(n, c)
 		}
 	})
 	return all, nil

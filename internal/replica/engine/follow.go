@@ -23,6 +23,8 @@ func (d *followerDriver) Now() int64              { return (*eventLoop)(d).now()
 func (d *followerDriver) Batch() *wal.Batch       { return (*eventLoop)(d).openBatch() }
 func (d *followerDriver) Await(w followers.Write) { d.writes.appends = append(d.writes.appends, w) }
 
+func (d *followerDriver) Journal(g ident.GroupID) { d.host.journal.note(g) }
+
 func (d *followerDriver) TakesWrites() bool {
 	return !d.blocked && !d.host.wal.Full() && !d.host.failed.Load()
 }

@@ -192,6 +192,7 @@ type shared struct {
 	members       residency.Table
 	memory        residency.Memory
 	troubles      trouble.Table
+	journal       appendJournal
 	mu            sync.RWMutex  // taken before the lock of members
 	heir          atomic.Uint64 // the recovered catalog that inherits formerRules, see Versions.Inherit
 	formerRules   atomic.Uint32

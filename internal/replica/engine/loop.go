@@ -444,6 +444,7 @@ func (l *eventLoop) flush() {
 // dispatch carries out the output of one member.
 func (l *eventLoop) dispatch(m *member) {
 	m.reads.CheckStanding(m.core)
+	m.journalEntries()
 	out := &l.out
 	if len(out.Messages) > 0 {
 		l.send(m, out.Messages)

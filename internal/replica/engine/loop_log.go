@@ -17,6 +17,7 @@ const submitBytes = 256 << 10
 type memberLog struct {
 	compactAt   *consensus.SnapshotMeta // a durable snapshot whose log is kept a while for slow followers
 	unreadable  int64                   // monotonic time since which the log cannot be read, 0 if it can
+	journaled   uint64                  // the period of the journal in which it was last recorded
 	unlogged    bool                    // the snapshot has everything, and there is no log. The next write begins one
 	commitMoved bool                    // the newest commit index is not written yet
 }

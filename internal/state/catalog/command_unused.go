@@ -66,7 +66,10 @@ func (a *AddGroups) apply(m *Machine, _ moment) (func(*coder), error) {
 	r.added = len(fresh)
 	spec := m.shared.spec(&Spec{Type: a.Type, Replicas: a.Replicas, Labels: a.Labels, Config: string(a.Config), FirstConfig: string(a.Config)})
 	m.unused.AddNames(fresh, common{spec: spec})
-	add(m.ofType, a.Type, len(fresh))
+	m.countUnused(a.Type, len(fresh))
+	for _, name := range fresh {
+		m.journalName(name)
+	}
 	return r.fields, nil
 }
 

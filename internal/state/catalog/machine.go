@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/journal"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -27,8 +28,9 @@ type Machine struct {
 	mu sync.RWMutex
 	tables
 	ring    ring
-	changed chan struct{} // closed at the next change; nil while nobody waits
-	untold  bool          // there are changes that AppliedUpTo must announce
+	journal *journal.Journal // nil until StartJournal
+	changed chan struct{}    // closed at the next change; nil while nobody waits
+	untold  bool             // there are changes that AppliedUpTo must announce
 
 	outdated []string // layouts, by the names of their first shards; not replicated, see Outdated
 }
@@ -58,19 +60,22 @@ type tables struct {
 	rewind        Rewind
 
 	// Derived from the state.
-	archives    map[string]*Group
-	endedByID   map[ident.GroupID]*Ended
-	endedNames  map[typedName]int       // ended groups of each name
-	endedOfType map[string]int          // and of each type
-	ofType      map[string]int          // groups of each type, including ended ones and those that nobody has used
-	lingering   map[string]int          // those of them that linger
-	hosted      map[ident.NodeID]int    // groups that have or should have a member on each node
-	members     map[ident.NodeID]int    // members on each node, as last reported
-	unsettled   groupTree               // see Unsettled
-	names       *atomics.Pointer[Names] // a cache, see Names
-	census      census
-	sharing     placement.Sharing
-	shared      shared
+	archives      map[string]*Group
+	endedByID     map[ident.GroupID]*Ended
+	endedNames    map[typedName]int       // ended groups of each name
+	endedOfType   map[string]int          // and of each type
+	ofType        map[string]int          // groups of each type, including ended ones and those that nobody has used
+	unusedOfType  map[string]int          // those of them that nobody has used
+	lingering     map[string]int          // those of them that linger
+	hosted        map[ident.NodeID]int    // groups that have or should have a member on each node
+	members       map[ident.NodeID]int    // members on each node, as last reported
+	loading       map[string]int          // groups of each type in that phase
+	indispensable map[ident.NodeID]int    // members on each node of groups that have at most two
+	unsettled     groupTree               // see Unsettled
+	names         *atomics.Pointer[Names] // a cache, see Names
+	census        census
+	sharing       placement.Sharing
+	shared        shared
 }
 
 // New returns the empty catalog.
@@ -97,6 +102,8 @@ func (m *Machine) clear() {
 	m.unused, m.drains, m.histories, m.rewind = newRowTable(), nil, nil, Rewind{}
 	m.settings, m.hasHomes, m.inRows, m.hasRejections = make(map[string]string), false, false, false
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
+	m.loading, m.indispensable = make(map[string]int), make(map[ident.NodeID]int)
+	m.unusedOfType = make(map[string]int)
 	m.sharing = placement.Sharing{}
 	m.unsettled, m.shared = newGroupTree(func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}
 }
@@ -203,6 +210,7 @@ func (m *Machine) putGroup(g *Group) {
 	m.hasHomes = m.hasHomes || g.Home != ""
 	old := m.enterGroup(g)
 	m.ring.record(old, g)
+	m.journalRecord(old, g)
 	m.dropForgotten(old)
 }
 
@@ -272,12 +280,18 @@ func (m *Machine) count(g *Group, by int) {
 	if m.census.count(g, by); g.Lingers() && g.Phase.named() {
 		add(m.lingering, g.Type, by)
 	}
+	if g.Phase == Loading {
+		add(m.loading, g.Type, by)
+	}
 	m.sharing.Add(g.TargetNodes(), by)
 	for _, node := range g.hosts() {
 		add(m.hosted, node, by)
 	}
 	for _, one := range g.Configured() {
 		add(m.members, one.Node, by)
+		if len(g.Configured()) <= 2 {
+			add(m.indispensable, one.Node, by)
+		}
 	}
 }
 
@@ -305,5 +319,6 @@ func (m *Machine) dropGroup(g *Group) {
 	m.leaveGroup(g)
 	m.noteGone(g.ID)
 	m.ring.record(nil, g)
+	m.journalChange(journal.Key{ID: uint64(g.ID)})
 	m.dropForgotten(g)
 }

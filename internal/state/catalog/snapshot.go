@@ -182,6 +182,9 @@ func (m *Machine) Restore(r io.Reader) error {
 	atomics.Store(&m.published, atomics.Load(&next.published))
 	atomics.Store(&m.follow, atomics.Load(&next.follow))
 	m.ring.reset(m.index)
+	if m.journal != nil {
+		m.restartJournal()
+	}
 	m.announce()
 	return nil
 }
@@ -222,7 +225,7 @@ func (m *Machine) take(img *image) {
 	}
 	m.unused = img.unused
 	for row := range m.unused.After("") {
-		m.ofType[row.Shared.spec.Type]++
+		m.countUnused(row.Shared.spec.Type, 1)
 	}
 }
 

@@ -30,15 +30,22 @@ func (m *Machine) unusedNamed(name string) (*Spec, bool) {
 // putUnused adds a row or replaces it.
 func (m *Machine) putUnused(name string, spec *Spec) {
 	if old, known := m.unused.Put(name, rowContent{Shared: common{spec: spec}}); known {
-		add(m.ofType, old.Shared.spec.Type, -1)
+		m.countUnused(old.Shared.spec.Type, -1)
 	}
-	add(m.ofType, spec.Type, 1)
+	m.countUnused(spec.Type, 1)
+	m.journalName(name)
 }
 
 func (m *Machine) dropUnused(name string) {
 	if old, known := m.unused.Delete(name); known {
-		add(m.ofType, old.Shared.spec.Type, -1)
+		m.journalName(name)
+		m.countUnused(old.Shared.spec.Type, -1)
 	}
+}
+
+func (m *Machine) countUnused(typeName string, by int) {
+	add(m.ofType, typeName, by)
+	add(m.unusedOfType, typeName, by)
 }
 
 // total is the number of groups that count for MaxGroups.

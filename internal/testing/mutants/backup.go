@@ -71,7 +71,7 @@ var backupMutants = append([]Mutant{
 	},
 	{
 		Name: "backup-forgets-a-paused-fleet", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
-		Old: "= restores.PauseAll()", New: "= false && restores.PauseAll()",
+		Old: "c.Restores().PauseAll()", New: "false && c.Restores().PauseAll()",
 		Why:      "the simulator pauses no effects",
 		CaughtBy: "./internal/testing/integration/calls -run ^TestAPauseOfEffectsOutlastsABackup$",
 	},

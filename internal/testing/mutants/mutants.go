@@ -104,7 +104,7 @@ func All() []Mutant {
 		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
 		copysetMutants, adoptedIndexMutants,
 		fewLinksMutants, subscriberMutants, simulatedSubscriberMutants,
-		runbookMutants, longCutMutants, rowPatchMutants,
+		runbookMutants, longCutMutants, incrementMutants, rowPatchMutants,
 		restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants, clientMutants)
 }
 

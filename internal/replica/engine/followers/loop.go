@@ -48,6 +48,8 @@ type Driver interface {
 	Batch() *wal.Batch
 	// Await calls Loop.Appended when that batch is durable or has failed.
 	Await(Write)
+	// Journal records for backups that a member is about to acknowledge entries.
+	Journal(ident.GroupID)
 	Send(to ident.NodeID, g ident.GroupID, msg *consensus.Message)
 }
 
@@ -134,6 +136,7 @@ func readPassive(msg *consensus.Message) (all logentry.Passive, ok bool) {
 func (l *Loop) Appended(w Write, durable bool) {
 	t := l.Tails
 	if f, last := t.Members.Appended(w.Append, durable, t.Memory.UnloadedEarly()); last != 0 {
+		l.Driver.Journal(w.Group)
 		l.carryOut(w.Group, w.leader, w.member, &f)
 		l.open = append(l.open, openEntry{w.Group, last, l.Driver.Now() + int64(commitPatience)})
 	}

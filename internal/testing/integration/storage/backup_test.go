@@ -58,7 +58,7 @@ func TestAFleetIsRestoredFromBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	changed, made := backUp(t, old, view.BackupOptions{Since: bytes.NewReader(full)})
-	if made.Groups != 4 || made.Unchanged != 1 {
+	if made.Groups != 4 || made.Unchanged != 2 { // g0 and its archive
 		t.Errorf("%+v", made)
 	}
 	next := fleettest.Start(t, 1, counterType).Node(0)

@@ -1,0 +1,70 @@
+// Package journal remembers which keys have changed since any earlier moment. It has one record for each key, so a key
+// that changes often displaces no other, and each operation costs only as much as its result.
+package journal
+
+// A Key is a number or a name.
+type Key struct {
+	ID   uint64 `msgpack:"i,omitempty"`
+	Name string `msgpack:"n,omitempty"`
+}
+
+// A Journal has the time of the last change of each key. The caller chooses the clock, and does the locking.
+// A key needs about 100 bytes.
+type Journal struct {
+	limit   int
+	floor   uint64 // all changes after this time are known
+	at      map[Key]int32
+	records []record // a ring through the first one, which has no key
+}
+
+type record struct {
+	key          Key
+	time         uint64
+	older, newer int32
+}
+
+// New returns a journal that learns of all changes after a time. Beyond limit keys, it forgets the oldest.
+func New(limit int, after uint64) *Journal {
+	return &Journal{limit: limit, floor: after, at: make(map[Key]int32), records: make([]record, 1)}
+}
+
+// Note records a change. Its time must not be before that of an earlier one.
+func (j *Journal) Note(key Key, time uint64) {
+	i, known := j.at[key]
+	switch {
+	case known:
+		j.unlink(i)
+	case len(j.at) == j.limit:
+		i = j.records[0].newer
+		j.unlink(i)
+		j.floor = max(j.floor, j.records[i].time)
+		delete(j.at, j.records[i].key)
+		j.at[key] = i
+	default:
+		i = int32(len(j.records))
+		j.records = append(j.records, record{})
+		j.at[key] = i
+	}
+	newest := j.records[0].older
+	j.records[i] = record{key: key, time: time, older: newest}
+	j.records[newest].newer, j.records[0].older = i, i
+}
+
+func (j *Journal) unlink(i int32) {
+	r := &j.records[i]
+	j.records[r.older].newer, j.records[r.newer].older = r.newer, r.older
+}
+
+// Floor returns the earliest time since which all changes are known.
+func (j *Journal) Floor() uint64 { return j.floor }
+
+// Since returns the keys that have changed after a time, the newest first, or false if they are not all known.
+func (j *Journal) Since(time uint64) (keys []Key, known bool) {
+	if time < j.floor {
+		return nil, false
+	}
+	for i := j.records[0].older; i != 0 && j.records[i].time > time; i = j.records[i].older {
+		keys = append(keys, j.records[i].key)
+	}
+	return keys, true
+}

@@ -1,0 +1,142 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/journal"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+)
+
+// An incremental backup asks each node which groups may have changed. An entry is committed by a majority of members that
+// have it and do not know that it is committed. So the journal records a member in that situation, after its log end
+// shows the entry and before it acknowledges it. See internal/cluster/backup/CONTINUOUS.md for the whole argument.
+
+// journalLimit is how many groups the journal has at most.
+const journalLimit = 500_000
+
+// appendJournal is empty until the first backup asks for it.
+type appendJournal struct {
+	period atomic.Uint64 // rises with each position, and is 0 before the first. Guarded by mu for writing
+	mu     sync.Mutex
+	groups *journal.Journal
+}
+
+// note records a group, and returns the period.
+func (j *appendJournal) note(g ident.GroupID) uint64 {
+	if j.period.Load() == 0 {
+		return 0
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !g.IsCatalog() {
+		j.groups.Note(journal.Key{ID: uint64(g)}, j.period.Load())
+	}
+	return j.period.Load()
+}
+
+// journalEntries runs before a member's output is carried out. A member that was just loaded may have found entries on
+// disk that it has yet to acknowledge, so this does not depend on a write.
+func (m *member) journalEntries() {
+	if j := &m.host.journal; m.log.journaled != j.period.Load() && m.core.LastIndex() > m.core.Commit() {
+		m.log.journaled = j.note(m.spec.Group)
+	}
+}
+
+// Appended takes a new position in this process's journal, and returns the groups that were recorded since an earlier one.
+// known is false if that is 0, or if the journal has overflowed since.
+func (h *Directory) Appended(since uint64) (position uint64, groups []ident.GroupID, known bool) {
+	j := &h.journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.groups == nil {
+		j.groups = journal.New(journalLimit, 1)
+	}
+	position = max(j.period.Load(), 1)
+	j.period.Store(position + 1)
+	keys, known := j.groups.Since(since)
+	for _, key := range keys {
+		groups = append(groups, ident.GroupID(key.ID))
+	}
+	return position, groups, known
+}
+
+// Uncommitted returns the groups whose members may have entries that they do not know to be committed. It visits all members.
+func (h *Directory) Uncommitted(ctx context.Context) (groups []ident.GroupID, _ error) {
+	committed := make(map[*member]bool)
+	for _, l := range h.loops {
+		_, err := ask(ctx, l, func() (none struct{}, _ error) {
+			for _, m := range l.inOrder() {
+				committed[m] = m.running() && m.core.LastIndex() == m.core.Commit()
+			}
+			return none, nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	v := h.members.View()
+	defer v.Close()
+	for _, m := range residency.Loaded[*member](v) {
+		if !committed[m] {
+			groups = append(groups, m.spec.Group)
+		}
+	}
+	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
+		if n.Open > 0 || c.Changing {
+			groups = append(groups, g)
+		}
+	})
+	for g := range v.AllStopped() {
+		groups = append(groups, g)
+	}
+	return slices.DeleteFunc(groups, ident.GroupID.IsCatalog), nil
+}
+
+// LogEndsOf is LogEnds for some groups.
+func (h *Directory) LogEndsOf(ctx context.Context, groups []ident.GroupID) (map[ident.GroupID]LogEnd, error) {
+	ends := make(map[ident.GroupID]LogEnd)
+	loaded := make(map[*eventLoop][]*member)
+	for _, g := range groups {
+		if m := h.member(g); m != nil {
+			loaded[m.loop] = append(loaded[m.loop], m)
+		}
+	}
+	for _, l := range h.loops {
+		if len(loaded[l]) == 0 {
+			continue
+		}
+		_, err := ask(ctx, l, func() (none struct{}, _ error) {
+			for _, m := range loaded[l] {
+				if m.running() {
+					ends[m.spec.Group] = m.logEnd()
+				}
+			}
+			return none, nil
+		})
+		if err != nil {
+			return nil, err // the event loop may still write to the map
+		}
+	}
+	for _, g := range groups { // after the event loops, as in LogEnds
+		if _, u := h.find(g); u != nil && !u.Common.Changing {
+			ends[g] = unloadedLogEnd(&u.Numbers, u.Common)
+		}
+	}
+	return ends, nil
+}
+
+func (m *member) logEnd() LogEnd {
+	s := m.core.Status()
+	return LogEnd{
+		Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: s.Durable, DurableTerm: s.DurableTerm,
+		Member: m.spec.Member,
+	}
+}
+
+func unloadedLogEnd(n *residency.Numbers, c *residency.Common) LogEnd {
+	return LogEnd{Last: n.Last(), Config: n.ConfigIndex, Member: c.Member, Tail: n.Tail > 0}
+}
