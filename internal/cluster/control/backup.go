@@ -305,7 +305,6 @@ func (ends logEnds) take(from ident.NodeID, has map[ident.GroupID]engine.LogEnd,
 
 // LogEnds answers OpLogEnds.
 func (ctl *Backups) LogEnds(ctx context.Context) (map[ident.GroupID]engine.LogEnd, error) {
-	ctl.Snapshots.RememberChangedKeys() // every backup asks before it reads a state
 	ends, err := ctl.Directory.LogEnds(ctx)
 	if err == nil {
 		ends[noGroup] = ctl.processEnd()

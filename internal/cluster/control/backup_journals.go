@@ -66,6 +66,7 @@ func (ctl *Backups) serveJournal(ctx context.Context, r *JournalRequest) (_ []by
 	if c := ctl.Catalog.Load(); c != nil {
 		c.StartJournal() // any node may write the next backup
 	}
+	ctl.Snapshots.RememberChangedKeys()
 	var since uint64
 	if r.Since != nil && r.Since.Journals[ctl.ID].Boot == ctl.Boot {
 		since = r.Since.Journals[ctl.ID].Number

@@ -21,4 +21,8 @@ var rowPatchMutants = []Mutant{
 		"m.rows.Total() != m.want", "false", "./internal/state/rsm/rowpatch"),
 	inRowPatches("damaged-patch-is-skipped", "internal/cluster/backup/row_patch.go",
 		"c.rows[e.ID].last == c.present", "true", "./internal/cluster/backup"),
+	inRowPatches("patch-has-rows-from-after-the-cut", "internal/state/rsm/large.go",
+		"s.Cut.Number() >= number", "false", "./fleet"),
+	inRowPatches("erase-keeps-changed-keys", "internal/replica/engine/erasure/eraser.go",
+		"defer e.host.ForgetKeys(g)", "_ = e", "./fleet"),
 }
