@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -214,10 +213,6 @@ type Group struct {
 	// Unsettled says that the next backup must read the group, even if no journal names it.
 	Unsettled bool `json:"unsettled,omitempty"`
 
-	// Steady says that a majority of the members has run since the base, so the indexes of the base are those of the same log.
-	Steady bool `json:"-"`
-	// Uncommitted is set by a Source that has read entries which may never be committed.
-	Uncommitted bool `json:"-"`
 	// PatchFrom asks a Source for a patch that leads from these rows to the state. It fails if it has none.
 	PatchFrom rowpatch.Digest `json:"-"`
 
@@ -265,18 +260,12 @@ type Entry struct {
 	Error string `json:"error,omitempty"` // why the state is missing
 	// Chunks counts the sums of chunks that the backup has for the state.
 	Chunks int `json:"chunks,omitempty"`
-	// SavedAt is the index of a large state that was saved for the cut, see StateIndex.
-	SavedAt uint64 `json:"saved_at,omitempty"`
 	// Rows identifies large tables on which a patch can build. With RowsPatched, Bytes counts only the rows, and
-	// Sum is empty.
+	// Sum is empty. A missing group keeps that of the base, so that an outage does not cost its whole state.
 	Rows rowpatch.Digest `json:"rows,omitempty"`
 
 	sums chunkSums
 }
-
-// StateIndex returns the index of the last log entry in a large state, or 0 if that is unknown or may not be committed.
-// Unlike Index, it is also known for a state that was saved for the cut.
-func (e *Entry) StateIndex() uint64 { return cmp.Or(e.Index, e.SavedAt) }
 
 // hasState reports whether the backup or one of its ancestors has the state.
 func (e *Entry) hasState() bool {

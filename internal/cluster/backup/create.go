@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/sha256"
@@ -12,7 +11,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 )
 
 const (
@@ -71,6 +69,7 @@ func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted [
 	}
 	w.fewSums = j.Link
 	c := &creation{Job: j, exec: x, w: w, writing: scheduler.NewLock(), base: make(map[ident.GroupID]Entry)}
+	c.rows = rowsIn(j.Base)
 	var changed []Group
 	for _, g := range j.Groups {
 		e, had := known[g.ID]
@@ -126,8 +125,9 @@ type creation struct {
 	Job
 	exec    *scheduler.Scope
 	w       *Writer
-	writing scheduler.Lock          // for w
-	base    map[ident.GroupID]Entry // of the groups that are read, and may be unchanged
+	writing scheduler.Lock                    // for w
+	base    map[ident.GroupID]Entry           // of the groups that are read, and may be unchanged
+	rows    map[ident.GroupID]rowpatch.Digest // on which patches can build
 }
 
 // add writes a group, or lists it as missing.
@@ -152,7 +152,7 @@ func (c *creation) add(ctx context.Context, g Group) error {
 	defer c.writing.Unlock()
 	gone := errors.Is(err, ErrGone)
 	if err != nil && !gone {
-		c.w.List(Entry{Group: g, Place: Missing, Error: err.Error()})
+		c.w.List(Entry{Group: g, Place: Missing, Error: err.Error(), Rows: c.rows[g.ID]})
 	}
 	if c.Sparse && (gone || g.ID != asked.ID) { // or an older file would bring it back
 		c.w.List(removal(asked.ID, asked))
@@ -193,9 +193,7 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 
 // writeLarge writes a large state, or the chunks of it that the base lacks.
 func (c *creation) writeLarge(g *Group, state io.Reader) (err error) {
-	measured := rowpatch.Measure(state)
-	in := bufio.NewReader(measured)
-	index := snaphead.IndexOf(in)
+	in := rowpatch.Measure(state)
 	if base := c.base[g.ID].sums; len(base) > 0 {
 		err = c.w.writePatch(*g, in, base)
 	} else if c.Link {
@@ -204,10 +202,7 @@ func (c *creation) writeLarge(g *Group, state io.Reader) (err error) {
 		err = c.write(g, in)
 	}
 	if err == nil {
-		c.w.entries[len(c.w.entries)-1].Rows = measured.Digest()
-	}
-	if err == nil && g.Index == 0 && !g.Uncommitted {
-		c.w.entries[len(c.w.entries)-1].SavedAt = index
+		c.w.entries[len(c.w.entries)-1].Rows = in.Digest()
 	}
 	return err
 }

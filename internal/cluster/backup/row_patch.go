@@ -10,15 +10,28 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
 )
 
 // A sparse backup stores an object with large tables as a patch with the rows that have changed, see package rowpatch.
 // The patch applies to the state in the next older file that has one, which may be a patch of either kind itself.
 
+// rowsIn returns the digests in a list, including those of missing groups.
+func rowsIn(list []Entry) map[ident.GroupID]rowpatch.Digest {
+	all := make(map[ident.GroupID]rowpatch.Digest)
+	for i := range list {
+		if e := &list[i]; e.Rows != "" {
+			all[e.ID] = e.Rows
+		}
+	}
+	return all
+}
+
 // copyRows writes a group as a patch of its rows, and returns false if that is not possible.
 func (c *creation) copyRows(ctx context.Context, g Group) bool {
-	if g.PatchFrom = c.base[g.ID].Rows; g.PatchFrom == "" || c.w.format != formatSparse {
+	g.PatchFrom = c.rows[g.ID]
+	if g.PatchFrom == "" || g.Kept || c.w.format != formatSparse {
 		return false
 	}
 	var small []byte

@@ -22,8 +22,9 @@ type largeObject struct {
 	rows    rows.Memory
 	index   uint64
 	changed rows.Keys // since the last backup; nil if that is not known
-	breakAt int       // the number of the read that fails halfway
-	files   [][]byte  // the newest first
+	down    bool
+	breakAt int      // the number of the read that fails halfway
+	files   [][]byte // the newest first
 	list    []backup.Entry
 	store   func(plain []byte) []byte // may be nil
 }
@@ -47,6 +48,8 @@ func (o *largeObject) state() *rowpatch.State {
 func (o *largeObject) read(_ context.Context, g *backup.Group, use func(io.Reader) error) error {
 	var b bytes.Buffer
 	switch {
+	case o.down:
+		return errors.New("no leader")
 	case g.PatchFrom == "":
 		_ = o.state().Write(&b)
 	case o.changed == nil:
@@ -77,7 +80,10 @@ func (o *largeObject) backUp(t *testing.T, want backup.Place) {
 	if o.store != nil {
 		file = o.store(file)
 	}
-	o.files, o.changed = slices.Insert(o.files, 0, file), make(rows.Keys)
+	o.files = slices.Insert(o.files, 0, file)
+	if !o.down {
+		o.changed = make(rows.Keys)
+	}
 	if o.list = must(backup.ReadParent(bytes.NewReader(file))).Entries; o.list[0].Place != want {
 		t.Fatalf("file %d has the place %q, want %q", len(o.files), o.list[0].Place, want)
 	}
@@ -114,6 +120,19 @@ func TestHazard491_PatchesOfRowsAndOfChunksMix(t *testing.T) {
 		o.backUp(t, step.want)
 		o.expect(t, o.files...)
 	}
+}
+
+func TestAPatchFollowsABackupThatLacksTheGroup(t *testing.T) {
+	o := new(largeObject)
+	o.set(1100, 1000)
+	o.backUp(t, backup.Here)
+	o.set(5, 1000)
+	o.down = true
+	o.backUp(t, backup.Missing)
+	o.backUp(t, backup.Missing)
+	o.down = false
+	o.backUp(t, backup.RowsPatched)
+	o.expect(t, o.files...)
 }
 
 func TestHazard491_ADamagedPatchNeverGivesAnOlderState(t *testing.T) {

@@ -176,7 +176,7 @@ func (in *inventory) setIndexes(parent *backup.Head) {
 	for i := range in.job.Groups {
 		g := &in.job.Groups[i]
 		if record, ok := in.table.GroupByID(g.ID); ok && lastIndex(record, steady) != 0 {
-			g.Index, g.Steady = lastIndex(record, in.ends), true
+			g.Index = lastIndex(record, in.ends)
 			g.Unsettled = in.isUnsettled(g)
 		}
 	}

@@ -98,7 +98,6 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 					return errBehind
 				}
 				if g.Index = h.Index; r.WholeLog {
-					g.Uncommitted = true
 					g.Index = 0 // another entry may be committed there, so no later backup must rely on it
 				}
 				err := use(state)

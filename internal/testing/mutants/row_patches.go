@@ -23,6 +23,8 @@ var rowPatchMutants = []Mutant{
 		"c.rows[e.ID].last == c.present", "true", "./internal/cluster/backup"),
 	inRowPatches("patch-has-rows-from-after-the-cut", "internal/state/rsm/large.go",
 		"s.Cut.Number() >= number", "false", "./fleet"),
+	inRowPatches("base-has-two-versions-of-the-rows", "internal/replica/engine/large_state.go",
+		"err == nil && large.State != nil", "err == nil && large.State != nil && false", "./fleet"),
 	inRowPatches("erase-keeps-changed-keys", "internal/replica/engine/erasure/eraser.go",
 		"defer e.host.ForgetKeys(g)", "_ = e", "./fleet"),
 }

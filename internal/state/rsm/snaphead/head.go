@@ -66,15 +66,6 @@ func HasRows(snapshot *bufio.Reader) bool {
 	return len(version) > 0 && version[0] == rowsSnapshot
 }
 
-// IndexOf looks at the beginning of a snapshot, and returns its index, or 0 if it is not a snapshot.
-func IndexOf(snapshot *bufio.Reader) uint64 {
-	head, _ := snapshot.Peek(fixedHead)
-	if len(head) < fixedHead || head[0] < plainSnapshot || head[0] > rowsSnapshot {
-		return 0
-	}
-	return binary.LittleEndian.Uint64(head[1:])
-}
-
 // SkipToRows reads the head of a snapshot that has rows.
 func SkipToRows(snapshot io.Reader) error {
 	var all [sectionTags]byte
