@@ -93,3 +93,8 @@ func (n *Node) ResumeEffects(ctx context.Context) error {
 func (c hookCaller) EffectsPaused(g ident.GroupID, loaded bool) bool {
 	return control.EffectsPaused(c.node.catalog.View(), g, loaded)
 }
+
+// AwaitsRestore tells the engine which groups must not act yet.
+func (c hookCaller) AwaitsRestore(g ident.GroupID, loaded bool) bool {
+	return control.AwaitsRestore(c.node.catalog.View(), g, loaded)
+}

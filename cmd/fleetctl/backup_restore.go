@@ -7,11 +7,11 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -130,7 +130,9 @@ func newBackupVerify(a *app) *cobra.Command {
 // verified is what reading a backup has shown.
 type verified struct {
 	view.Restored
-	checked bool // see backup.Verdict
+	checked bool  // see backup.Verdict
+	unused  int   // of the groups
+	bytes   int64 // that were read
 }
 
 // verify reads all states of a backup, and finds its files. It calls each with the name of each selected group, one at a time.
@@ -141,10 +143,12 @@ func verify(in *storage, given []string, selected view.Selection, each func(name
 	all := in.join(files)
 	defer all.Close()
 	var mu sync.Mutex
-	chain, err := backup.NewChain(all)
+	var read byteCount
+	chain, err := backup.NewChain(io.TeeReader(all, &read))
 	if err == nil {
 		found.Restored, err = backup.Restore(in.ctx, scheduler.NewScope(scheduler.System), chain, true, selected, func(_ context.Context, g *backup.Group, state io.Reader) error {
 			mu.Lock()
+			found.unused += len(g.Unused)
 			each(g.Name)
 			for _, name := range g.Unused {
 				each(name)
@@ -153,7 +157,7 @@ func verify(in *storage, given []string, selected view.Selection, each func(name
 			_, err := io.Copy(io.Discard, state)
 			return err
 		})
-		found.checked = chain.Head.Verdict.Checked
+		found.checked, found.bytes = chain.Head.Verdict.Checked, read.Load()
 	}
 	return files, found, backupError(err)
 }
@@ -191,6 +195,8 @@ func newBackupRestore(a *app) *cobra.Command {
 			"of unique global indexes that would block the restore.\n\n" +
 			"Until the restore is complete, the restored groups accept no calls and run no timers or effects, and\n" +
 			"their names are reserved. If the restore fails halfway, run it again to add the remaining groups.\n\n" +
+			"The progress and the remaining time go to standard error: in one line on a terminal, and otherwise\n" +
+			"in a new line every 10 seconds.\n\n" +
 			"An incremental backup (see create --since) needs the backup that it is based on. Keep that file in\n" +
 			"the same directory, or pass both files in any order." + pointHelp + s3Help,
 		Example: "  fleetctl backup restore monday.backup\n" +
@@ -207,8 +213,7 @@ func newBackupRestore(a *app) *cobra.Command {
 			if err := in.decryptWith(identity); err != nil {
 				return err
 			}
-			names := make(map[string]bool)
-			files, found, err := verify(in, args, o.Selection, func(name string) { names[name] = true })
+			files, found, names, err := a.verifyForRestore(in, args, o.Selection)
 			if err != nil {
 				return in.suggestOlder(err)
 			}
@@ -225,23 +230,16 @@ func newBackupRestore(a *app) *cobra.Command {
 			if err := a.refuseTakenNames(cmd.Context(), in, files[0], o, names); err != nil {
 				return err
 			}
-			line := func() string {
-				if o.DryRun {
-					return "checking"
-				}
-				s, err := ask(cmd.Context(), a, api.Status, api.About{})
-				if err != nil || !o.All() || s.Groups > found.Groups {
-					return "restoring"
-				}
-				return fmt.Sprintf("%d of %d groups are restored", s.Groups, found.Groups)
-			}
 			all := in.join(files)
 			defer all.Close()
+			progress := &restoreProgress{options: o, backup: found, began: time.Now()}
+			upload := io.TeeReader(all, &progress.sent)
+			line := func() string { return progress.ask(cmd.Context(), a) }
 			var done view.Restored
 			refused := false
-			if err := a.showing(line, func() error {
+			if err := a.reporting(line, func() error {
 				return a.long(cmd, func(ctx context.Context, c *httpapi.Client) (err error) {
-					done, err = c.Restore(ctx, all, o)
+					done, err = c.Restore(ctx, upload, o)
 					if o.DryRun && !o.AllowDuplicates && httpapi.KindOf(err) == httpapi.KindRefused {
 						done, err = listRefusedKeys(ctx, c, in.join(files), o, err)
 						refused = err == nil

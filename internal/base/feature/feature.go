@@ -180,4 +180,6 @@ const (
 	ContinuousBackups Feature = Release8
 	// Nodes keep journals of the groups that change, so a backup can list only those, or be a base without a cut.
 	SparseBackups Feature = Release8
+	// A restore adds small groups in batches, and writes their first snapshots straight to their nodes.
+	BulkRestores Feature = Release8
 )

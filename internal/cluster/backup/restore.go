@@ -15,8 +15,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 )
 
-// parallelAdds is how many groups are added at once.
-const parallelAdds = 64
+const (
+	// parallelAdds is how many groups are added at once.
+	parallelAdds = 64
+	// parallelUnused is how many records of unused groups are added at once.
+	parallelUnused = 16
+)
 
 // A Target adds a group with the state that it reads, or the groups of Group.Unused. It returns ErrAlready if an earlier attempt to
 // restore the same backup has added the group.
@@ -44,10 +48,10 @@ func Restore(ctx context.Context, x *scheduler.Scope, from *Chain, partial bool,
 	})
 	entries, listed := from.Entries()
 	r.result.Unlisted, r.result.Unconfirmed = !listed, from.Head.Verdict.Unconfirmed
+	if err == nil {
+		err = r.addAllUnused(ctx, entries)
+	}
 	for _, e := range entries {
-		if e.Place == Unused && err == nil {
-			err = r.addUnused(ctx, e.Group)
-		}
 		switch {
 		case !r.wants(&e.Group) || r.added[e.ID] || err != nil:
 		case e.Place == Missing:
@@ -127,6 +131,21 @@ func (r *restoration) next(ctx context.Context) (more bool, err error) {
 	return true, nil
 }
 
+// addAllUnused adds several records at a time, so that they share the syncs of the catalog.
+func (r *restoration) addAllUnused(ctx context.Context, entries []Entry) error {
+	var failed atomic.Bool
+	return r.exec.Each(len(entries), parallelUnused, func(i int) error {
+		if entries[i].Place != Unused || failed.Load() {
+			return nil
+		}
+		err := r.addUnused(ctx, entries[i].Group)
+		if err != nil {
+			failed.Store(true)
+		}
+		return err
+	})
+}
+
 func (r *restoration) addUnused(ctx context.Context, g Group) error {
 	g.Unused, g.packed = slices.Clone(g.unusedNames()), nil
 	g.Unused = slices.DeleteFunc(g.Unused, func(name string) bool { return !r.selected.Has(name, g.Type) })
@@ -134,6 +153,8 @@ func (r *restoration) addUnused(ctx context.Context, g Group) error {
 		return nil
 	}
 	err := r.add(ctx, &g, bytes.NewReader(nil))
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	switch {
 	case errors.Is(err, ErrAlready):
 		r.result.Already += len(g.Unused)

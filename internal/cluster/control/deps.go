@@ -135,6 +135,13 @@ func (ctl *Deps) atAnyMember(ctx context.Context, g *catalog.Group, do func(node
 	}
 }
 
+// Wake returns when a group has a leader that a majority follows. That leader brings all members up to date.
+func (ctl *Deps) Wake(ctx context.Context, g *catalog.Group) error {
+	ctx, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)
+	defer cancel()
+	return ctl.atLeader(ctx, g, func(node ident.NodeID) error { return ctl.confirmLeader(ctx, g.ID, node) })
+}
+
 // confirmLeader returns nil if a node leads a group and has a majority. It wakes the group if that sleeps.
 func (ctl *Deps) confirmLeader(ctx context.Context, g ident.GroupID, node ident.NodeID) error {
 	if node == ctl.ID {

@@ -16,6 +16,9 @@ import (
 type Indexes interface {
 	// Load passes the state of a group in phase Loading to load, and then reserves its keys.
 	Load(ctx context.Context, g *catalog.Group, rule KeyRule, state io.Reader, load func(io.Reader) error) error
+	// ReserveBatch reserves the keys of groups in phase Loading, which have the given states. It returns the names of
+	// those that need Load, because their keys conflict or could not be reserved.
+	ReserveBatch(ctx context.Context, groups []*catalog.Group, rule KeyRule, states [][]byte) (left map[string]bool)
 	// Prepare waits for the indexes of some types that the fleet is about to begin.
 	Prepare(ctx context.Context, types []string) error
 	// Rehearse returns nil if none of the types has a unique index.

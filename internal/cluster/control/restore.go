@@ -13,9 +13,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
@@ -114,7 +114,7 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	if err != nil {
 		return none, err
 	}
-	done, err := ctl.addAll(ctx, head, restore, first, o)
+	done, err := ctl.addAll(ctx, head, restore, first, held[0].PlantsFrom != 0, o)
 	done.Duplicates, done.DuplicateKeys = found.Duplicates, found.DuplicateKeys
 	if err == nil {
 		err = ctl.changeRestores(ctx, held, complete)
@@ -158,7 +158,11 @@ func (ctl *Restores) addedAny(held []catalog.Restore) bool {
 }
 
 // addAll adds the selected groups of a backup, and with all of them the limits and rules of balancing. Unless first is 0, their GroupIDs begin there.
-func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func(backup.Target) (view.Restored, error), first ident.GroupID, o view.RestoreOptions) (view.Restored, error) {
+// plants allows batches.
+func (ctl *Restores) addAll(
+	ctx context.Context, head *backup.Head, restore func(backup.Target) (view.Restored, error),
+	first ident.GroupID, plants bool, o view.RestoreOptions,
+) (view.Restored, error) {
 	if o.All() {
 		if err := ctl.groups.Indexes.RetireLagging(ctx, slices.Sorted(maps.Keys(head.Groups))); err != nil {
 			return view.Restored{}, err
@@ -177,59 +181,20 @@ func (ctl *Restores) addAll(ctx context.Context, head *backup.Head, restore func
 			return view.Restored{}, err
 		}
 	}
-	var left leftOut
-	var due workTally
-	var types atomics.Map
-	pauses := &carriedPauses{Restores: ctl, backup: head.ID, types: make(map[string]bool)}
-	done, err := restore(func(ctx context.Context, g *backup.Group, state io.Reader) error {
-		name := cmp.Or(o.As, g.Name)
-		if len(g.Unused) > 0 {
-			if o.As != "" {
-				g.Unused = []string{o.As}
-			}
-			taken, err := ctl.addUnused(ctx, head, g)
-			if len(taken) > 0 && !o.KeepExisting {
-				return fmt.Errorf("group %q is in use or of another type, and nobody had used it in the backup: %w", taken[0], catalog.ErrGroupExists)
-			}
-			return left.add(err, taken...)
-		}
-		state, err := ctl.firstState(head, g, state, o)
-		if err != nil {
-			return err
-		}
-		work, state, err := ctl.dueWorkOf(g, state)
-		if err != nil {
-			return err
-		}
-		if !o.All() && ctl.wouldLackHistory(name, g.Type) { // the policy comes first, since the restore may stop at any point
-			if err := ctl.restoreHistory(ctx, head, g.Type, false); err != nil {
-				return err
-			}
-		}
-		if g.EffectsPaused && !o.PauseEffects {
-			if err := pauses.record(ctx, name, g.Type); err != nil {
-				return err
-			}
-		}
-		err = ctl.addFrom(ctx, head, g, name, state, o)
-		if err == nil {
-			due.add(work)
-		}
-		if err == nil || errors.Is(err, backup.ErrAlready) {
-			due.countPause(g)
-		}
-		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
-			return left.add(backup.ErrAlready, name)
-		}
-		if !o.All() && (err == nil || errors.Is(err, backup.ErrAlready)) {
-			if _, seen := types.LoadOrStore(g.Type, nil); !seen {
-				err = cmp.Or(ctl.restoreHistory(ctx, head, g.Type, false), err)
-			}
-		}
-		return err
-	})
-	done.Groups, done.Already, done.Existing = done.Groups-left.asAdded, done.Already-left.asAlready, slices.Sorted(slices.Values(left.names))
-	due.report(&done, head)
+	a := &restoreAdder{Restores: ctl, head: head, options: o}
+	a.pauses = &carriedPauses{Restores: ctl, backup: head.ID, types: make(map[string]bool)}
+	read := func() (view.Restored, error) { return restore(a.add) }
+	var done view.Restored
+	var err error
+	if plants && len(o.Names) != 1 { // a single group may inherit from one that lingers
+		a.batches = &batchQueue{Restores: ctl, registering: scheduler.NewLock()}
+		done, err = a.batches.run(ctx, read)
+	} else {
+		done, err = read()
+	}
+	done.Groups, done.Already = done.Groups-a.left.asAdded, done.Already-a.left.asAlready
+	done.Existing = slices.Sorted(slices.Values(a.left.names))
+	a.due.report(&done, head)
 	return done, err
 }
 
@@ -363,21 +328,29 @@ func (ctl *Restores) addUnused(ctx context.Context, head *backup.Head, g *backup
 	return taken, nil
 }
 
-// addFrom adds a group of a backup. If an earlier attempt has added it, the error is backup.ErrAlready.
-// A single group takes the place of a group that lingers, also of one that came from the same backup and has ended since.
-func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.Group, name string, state io.Reader, o view.RestoreOptions) error {
-	inherit, keys := len(o.Names) == 1 && !o.KeepExisting, RefuseDuplicates
+// requestFor returns the request that adds a group of a backup under a name.
+func requestFor(head *backup.Head, g *backup.Group, name string, o view.RestoreOptions) AddRequest {
+	r := AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Config: g.Config, Keep: g.Kept, Keys: RefuseDuplicates}
+	r.Labels = LabelsOf(&group.Placement{Require: g.Require, PreferLeader: g.PreferLeader})
 	if o.All() {
-		keys = ReserveAll
+		r.Keys = ReserveAll
 	} else if o.AllowDuplicates {
-		keys = AllowDuplicates
+		r.Keys = AllowDuplicates
 	}
 	origin := restoredFrom(head)
 	if g.EffectsPaused {
 		origin = catalog.RestoredFrom(catalog.WithItsPause(head.ID))
 	}
-	how := fmt.Sprintf("%sof %s: it was group %s at index %d",
+	r.Recovered = fmt.Sprintf("%sof %s: it was group %s at index %d",
 		origin, head.Created.Format(backup.TimeFormat), g.ID, g.Index)
+	return r
+}
+
+// addFrom adds a group of a backup. If an earlier attempt has added it, the error is backup.ErrAlready.
+// A single group takes the place of a group that lingers, also of one that came from the same backup and has ended since.
+func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.Group, name string, state io.Reader, o view.RestoreOptions) error {
+	inherit, r := len(o.Names) == 1 && !o.KeepExisting, requestFor(head, g, name, o)
+	how := r.Recovered
 	if c := ctl.Catalog.Load(); g.Kept && c != nil {
 		if there, ok := c.Archive(name); ok && there.Recovered == how {
 			return backup.ErrAlready
@@ -396,8 +369,6 @@ func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.G
 	if err := ctl.makeRoom(ctx, name); err != nil {
 		return err
 	}
-	labels := LabelsOf(&group.Placement{Require: g.Require, PreferLeader: g.PreferLeader})
-	r := AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Labels: labels, Config: g.Config, Recovered: how, Keep: g.Kept, Keys: keys}
 	if g.Kept {
 		return ctl.addArchive(ctx, r, state)
 	}

@@ -17,6 +17,8 @@ import (
 // The groups of a backup call each other, so none may act before all are back. A group that begins with a state is closed until its
 // leader opens it, see Reopen: it takes no calls, and its timers, effects and hooks wait. The catalog records a restore before its first
 // group, and leaders open no group of it until the record says that it is complete. The record outlives the node that restores.
+//
+// A group that is planted has no seal. Each of its members asks the record itself, see AwaitsRestore.
 
 // holdRestore records that a restore has begun, and returns the records.
 func (ctl *Restores) holdRestore(ctx context.Context, c *catalog.Machine, backup string, o view.RestoreOptions) ([]catalog.Restore, error) {
@@ -25,6 +27,7 @@ func (ctl *Restores) holdRestore(ctx context.Context, c *catalog.Machine, backup
 	if o.As != "" {
 		this.Names, this.Prefix = []string{o.As}, ""
 	}
+	this.PlantsFrom = ctl.plantsFrom(c)
 	parts, set := this.Split(), make(map[string]string)
 	for _, before := range c.Restores() {
 		running := slices.ContainsFunc(c.Restores(), func(r catalog.Restore) bool {
@@ -45,6 +48,20 @@ func (ctl *Restores) holdRestore(ctx context.Context, c *catalog.Machine, backup
 	}
 	_, err := ctl.Router.Propose(ctx, &catalog.SetSettings{Settings: set})
 	return parts, err
+}
+
+// plantsFrom returns catalog.Restore.PlantsFrom for a new record, which may take the place of incomplete ones.
+func (ctl *Restores) plantsFrom(c *catalog.Machine) ident.GroupID {
+	if !ctl.Versions.FleetHas(feature.BulkRestores) {
+		return 0
+	}
+	from := c.NextGroup() // first, because another restore is recorded before it adds a group
+	for _, r := range c.Restores().Incomplete() {
+		if r.PlantsFrom != 0 {
+			from = min(from, r.PlantsFrom)
+		}
+	}
+	return from
 }
 
 // changeRestores changes records of restores.
@@ -111,6 +128,23 @@ func EffectsPaused(c catalog.View, id ident.GroupID, loaded bool) bool {
 		return slices.ContainsFunc(restores, func(r catalog.Restore) bool { return r.Paused && (r.Whole() || loaded) })
 	}
 	return restores.Pause(g)
+}
+
+// AwaitsRestore reports whether a group without a seal must not act yet, by a view that may be nil. loaded says that
+// the group began with a state. Then it also waits while the view is too old to tell.
+func AwaitsRestore(c catalog.View, id ident.GroupID, loaded bool) bool {
+	if c == nil || (c.NextGroup() <= id && !c.OnlyHead()) { // a head is stored before a member is planted
+		return loaded
+	}
+	mayExist := c.MayExist(id) // first, because the group may be adopted at any moment
+	// The record comes before the restores, since a view that has the group has its restore too.
+	if g, listed := c.GroupByID(id); listed {
+		return g.Loaded && (g.AwaitsPlanting() || c.Restores().KeepWaiting(id, g))
+	}
+	if _, ended := c.Ended(id); ended { // its effects go on
+		return false
+	}
+	return loaded && (!mayExist || c.Restores().KeepWaiting(id, nil)) // it may be left from an interrupted batch
 }
 
 // orAwaitRestore replaces the catalog's refusal of a new group by a retriable error, if a restore has begun meanwhile.

@@ -23,8 +23,14 @@ type pacedState struct {
 
 func (s *pacedState) Read(b []byte) (int, error) {
 	n, err := s.state.Read(b[:min(len(b), 64<<10)]) // so that no stream waits long for another
-	if s.bytes += int64(n); s.ctl.rate <= 0 {
-		return n, err
+	s.bytes += int64(n)
+	return n, cmp.Or(s.ctl.pace(s.ctx, n), err)
+}
+
+// pace waits until Config.Rate allows so many more bytes.
+func (ctl *States) pace(ctx context.Context, bytes int) error {
+	if ctl.rate <= 0 {
+		return nil
 	}
-	return n, cmp.Or(s.ctl.pacer.Wait(s.ctx, s.ctl.Exec, n, s.ctl.rate, burst), err)
+	return ctl.pacer.Wait(ctx, ctl.Exec, bytes, ctl.rate, burst)
 }

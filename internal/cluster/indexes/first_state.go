@@ -51,17 +51,23 @@ func (s *Service) Load(ctx context.Context, g *catalog.Group, rule control.KeyRu
 	return err
 }
 
-func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule control.KeyRule, keys []*rsm.UniqueKeys) error {
+// awaitLayouts waits until this node knows the unique indexes in which a new group must reserve its keys.
+func (s *Service) awaitLayouts(ctx context.Context, g *catalog.Group, rule control.KeyRule, hasKeys bool) error {
 	// A layout that is newer than the group waits for it, see keeper.build. So the records need only be as new as the group.
-	if c := s.Catalog.View(); c == nil && len(keys) > 0 || c != nil && c.NextGroup() <= g.ID {
+	if c := s.Catalog.View(); c == nil && hasKeys || c != nil && c.NextGroup() <= g.ID {
 		if _, _, err := s.current(ctx); err != nil {
 			return fmt.Errorf("read the fleet's global indexes: %w", err)
 		}
 	}
-	if rule != control.ReserveIfPossible {
-		if err := s.awaitRecords(ctx, g.Type); err != nil {
-			return err
-		}
+	if rule == control.ReserveIfPossible {
+		return nil
+	}
+	return s.awaitRecords(ctx, g.Type)
+}
+
+func (s *Service) reserveFirst(ctx context.Context, g *catalog.Group, rule control.KeyRule, keys []*rsm.UniqueKeys) error {
+	if err := s.awaitLayouts(ctx, g, rule, len(keys) > 0); err != nil {
+		return err
 	}
 	all, err := s.shiftsOf(g.Name, g.Type, g.ID, keys, rule == control.RefuseDuplicates || rule == control.AllowDuplicates)
 	for _, shifts := range all {

@@ -144,6 +144,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			restoring = c.Restores().Incomplete()
 			if len(before) > 0 && !slices.EqualFunc(before, restoring, catalog.Restore.Same) { // the groups of one can open now
 				closed = nil
+				r.Lifecycle.NoteRestoreEnded()
 				for _, info := range r.Directory.NotableIf(func(info *engine.Info) bool { return info.Sealed != 0 }) {
 					if info.Asleep || info.Unloaded {
 						closed = append(closed, info.Group)

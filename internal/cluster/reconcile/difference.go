@@ -38,6 +38,8 @@ type differences struct {
 	allAt   time.Time        // when to compare everything again
 	seen    catalog.Position // nothing newer was compared
 	lacks   bool             // the copy may lack removals of members here, see catalog.Machine.Lacks
+	// distrusts says that the store may have lost members. One that awaits planting must then be marked too.
+	distrusts bool
 }
 
 // toDo is the result of one look.
@@ -53,6 +55,7 @@ type toDo struct {
 	all     bool             // everything was compared, not only the changes
 	lacks   bool             // see differences
 
+	distrusts  bool   // see differences
 	generation uint64 // of the catalog, see ident.GroupID.Generation
 }
 
@@ -68,7 +71,7 @@ func (d *differences) look(c catalog.View, now time.Time) toDo {
 	if c != d.copy || !complete || !now.Before(d.allAt) {
 		return d.compareAll(c, now)
 	}
-	do := toDo{lacks: d.lacks, generation: c.ID().Generation()}
+	do := toDo{lacks: d.lacks, distrusts: d.distrusts, generation: c.ID().Generation()}
 	for _, id := range changed {
 		g, exists := c.GroupByID(id)
 		if _, ended := c.Ended(id); !exists && ended {
@@ -85,7 +88,7 @@ func (d *differences) look(c catalog.View, now time.Time) toDo {
 }
 
 func (d *differences) compareAll(c catalog.View, now time.Time) toDo {
-	do := toDo{all: true, lacks: d.lacks, generation: c.ID().Generation()}
+	do := toDo{all: true, lacks: d.lacks, distrusts: d.distrusts, generation: c.ID().Generation()}
 	index, unknown := c.Index(), c.NextGroup() // read these first, so that the next look finds later changes
 	members := d.host.Hosted()
 	missing, others := d.unlike(c, members)
@@ -165,7 +168,7 @@ func (do *toDo) compare(node ident.NodeID, id ident.GroupID, g *catalog.Group, e
 		do.remove = append(do.remove, info)
 		here = false // another member of the group may start in its place
 	}
-	if !exists {
+	if !exists || (g.AwaitsPlanting() && !do.distrusts) {
 		return
 	}
 	if here && control.RecoveryIsOver(g, info.Fenced) {

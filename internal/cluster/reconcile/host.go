@@ -45,8 +45,12 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 		names.follow(r.Catalog.View(), r.ID)
 		wait := compareAllEvery
 		changed, caughtUp := r.Catalog.Changed(), r.caughtUp.Load()
+		if r.hosting.Lock(ctx, r.Exec) != nil {
+			return
+		}
+		r.followed = nil
 		if c := r.Catalog.CurrentView(); c != nil && c.Reaches(floor.last) && d.mayFollow(c) {
-			d.lacks = floor.lackedBy(c)
+			r.followed, d.lacks, d.distrusts = c, floor.lackedBy(c), r.Lifecycle.Trust() == damage.TrustNone
 			confirms := caughtUp && r.Lifecycle.Trust() != damage.TrustNew
 			if confirms {
 				d.failed(r.Exec.Now()) // so that everything is compared
@@ -74,6 +78,7 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 		} else if r.Catalog.View() == nil {
 			r.Router.ForgetUnused(nil)
 		}
+		r.hosting.Unlock()
 		if r.Exec.Await(ctx, wait, changed) != nil {
 			return
 		}
@@ -213,6 +218,9 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c catalog.View, do toDo, 
 // startMembers starts members, with their seeds if they have any.
 func (r *Reconciler) startMembers(specs []engine.Spec, seeds map[ident.GroupID]*resting.Seed) error {
 	defer r.started.Raise()
+	if slices.ContainsFunc(specs, func(s engine.Spec) bool { return s.Loaded && s.IsInitial() }) {
+		defer r.startedEmpty.Raise()
+	}
 	return r.Exec.Each(len(specs), max(parallelStarts, min(len(seeds), batchGroups)), func(i int) error {
 		spec := specs[i]
 		err := r.Lifecycle.Start(spec, seeds[spec.Group])

@@ -74,6 +74,9 @@ type Reconciler struct {
 	batches        batchQueue
 	joined         joinedBatches
 	started        scheduler.Signal // members were started
+	startedEmpty   scheduler.Signal // among them were initial members of groups that begin with a state
+	hosting        scheduler.Lock   // held to compare members with the catalog, and to start, plant or remove them
+	followed       catalog.View     // the view that was compared last; guarded by hosting
 	snapshotsFixed atomic.Bool      // an operator limits small snapshots too, so there are no seeds
 	plan           atomic.Pointer[planner.Report]
 	leadersChanged scheduler.Signal // a member here began or ceased to lead, or its group changed
@@ -89,7 +92,7 @@ type Reconciler struct {
 func New(c Config) *Reconciler {
 	return &Reconciler{
 		Config: c, queue: newQueue(), batches: batchQueue{busy: make(map[ident.GroupID]bool)},
-		transfers: pendingTransfers{announce: c.Health.AnnounceTransfers},
+		transfers: pendingTransfers{announce: c.Health.AnnounceTransfers}, hosting: scheduler.NewLock(),
 	}
 }
 
@@ -98,6 +101,7 @@ func (r *Reconciler) Start() {
 	r.Lifecycle.SetMayLead(r.mayLead)
 	r.Exec.Background(r.hostMembers)
 	r.Exec.Background(r.catchUpOnce)
+	r.Exec.Background(r.fetchFirstStates)
 	r.Exec.Background(r.followCatalog)
 	r.Exec.Background(r.advanceGroups)
 	r.Exec.Background(r.runBatches)

@@ -80,6 +80,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 		return rpc.Encoded(s.Router.ServeLocate(ctx, r))
 	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls, rpc.OpUsage, rpc.OpCopying, rpc.OpSeeds:
 		return s.Reconciler.Serve(ctx, b)
+	case rpc.OpPlant:
+		return rpc.Handle(body, rpc.With(ctx, s.Reconciler.ServePlant))
 	case rpc.OpBatch:
 		return rpc.Handle(body, func(r reconcile.BatchRequest) (reconcile.BatchAnswer, error) {
 			return s.Reconciler.ServeBatch(ctx, from, r)

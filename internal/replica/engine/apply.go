@@ -115,6 +115,9 @@ func (m *member) leadingChanged() {
 			term = applied
 		}
 	}
+	if m.applier.AwaitsRestore() {
+		term = 0
+	}
 	m.applier.Leadership.Lead(term)
 }
 

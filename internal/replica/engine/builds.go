@@ -62,7 +62,7 @@ func (m *member) nextBehavior() int {
 	if k == nil || k.Definition == nil || k.Definition.Behavior() <= k.Behavior {
 		return 0
 	}
-	if m.applier.Sealed() != 0 || !m.reaches(feature.Behaviors) {
+	if m.applier.Sealed() != 0 || m.applier.AwaitsRestore() || !m.reaches(feature.Behaviors) {
 		return 0
 	}
 	return m.builds().NextBehavior(k, m.peers.nodes, k.IsNew(m.applier.Rules()))

@@ -38,7 +38,7 @@ func (cs *checksums) wantsChecksum(m *member, idle bool) bool {
 		return false
 	}
 	canCompare := a.Comparable() && len(m.peers.nodes) > 0 && m.host.config.Program != 0
-	if !canCompare || a.Sealed() != 0 {
+	if !canCompare || a.Sealed() != 0 || a.AwaitsRestore() {
 		return false
 	}
 	return u.Due(idle && !m.sleepsEarly(), m.appliedAt, a.Snapshots.SnapshotSize(), m.loop.now) && m.host.Health.reserve.TakesEntries(m.spec.Group)

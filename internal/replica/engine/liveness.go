@@ -130,6 +130,7 @@ func (h *Host) SendHeartbeats() {
 		h.Health.behind.LookAgain()
 	}
 	h.loader.wakeBehind()
+	h.loader.openRestored()
 	h.loader.keepAppointments()
 	h.memory.NoteShortage()
 	h.loader.writeBackSome()

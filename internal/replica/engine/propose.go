@@ -156,6 +156,9 @@ func (h *Calls) offer(g ident.GroupID, p *queue.Proposal) {
 	if err = m.admit(p); err == nil && p.Request.Kind != protocol.RequestDirect {
 		err = m.applier.Busy()
 	}
+	if err == nil {
+		err = m.refusalDuringRestore(item)
+	}
 	if k := m.applier.Kind(); err == nil && k != nil && !k.Evaluates() && item.Kind != protocol.ItemRequest {
 		err, p.Checked = m.check(k, item), true
 	}
@@ -302,6 +305,12 @@ func (q *proposer) proposeGathered(m *member) {
 		m.upkeep.proposeHold(m)
 		if q.awaitsState(m) {
 			return
+		}
+		if m.applier.AwaitsRestore() { // these came before the member had read its snapshot
+			q.Refuse(func(_ int, p *queue.Proposal) error { return m.refusalDuringRestore(&p.Item) })
+			if q.Len() == 0 {
+				return
+			}
 		}
 		if q.DropLate((*queueObject)(m)) {
 			return

@@ -83,7 +83,8 @@ func (m *member) proposeWithReceipts(entry []byte) (index, term uint64, err erro
 
 // wantsCleanup reports whether the member's sessions keep enough for a cleanup entry.
 func (m *member) wantsCleanup() bool {
-	return m.applier.DroppableBytes() >= cleanupBytes && m.applier.Sealed() == 0 && !m.spec.Group.IsCatalog()
+	isOpen := m.applier.Sealed() == 0 && !m.applier.AwaitsRestore()
+	return m.applier.DroppableBytes() >= cleanupBytes && isOpen && !m.spec.Group.IsCatalog()
 }
 
 // sessionsLeft returns how long it takes until all sessions have expired, if the group is not used.

@@ -309,6 +309,9 @@ func (m *member) reloaded(err error) {
 	m.stay.visited = leaderless && h.memory.ExpectsVisits(m.spec.Type)
 	m.stay.loadedAt = secondOf(h.exec.Monotonic())
 	m.stay.called = slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return w.Serve })
+	if m.applier.AwaitsRestore() { // openRestored could not find the member until now
+		h.appliers.SomeAwaitRestore.Store(true)
+	}
 	m.begin(false, err)
 	m.checksums.resumeAudit(m)
 	if leaderless && u.Open > 0 {

@@ -28,7 +28,7 @@ type upkeep struct {
 // nextHold returns the operations whose timers must wait, because a build that would run them cannot. changed says that the group holds others now.
 func (m *member) nextHold() (operations []string, changed bool) {
 	t := m.applier.TimerOperations()
-	if t == nil || m.role != consensus.Leader || m.applier.Sealed() != 0 {
+	if t == nil || m.role != consensus.Leader || m.applier.Sealed() != 0 || m.applier.AwaitsRestore() {
 		return nil, false
 	}
 	for _, operation := range t.All {
@@ -106,7 +106,7 @@ func (m *member) timersAwaitClock() bool {
 // proposeTime proposes an entry that moves the group's time, unless one is under way, the disk is full or the time is
 // unknown. Callers try again.
 func (u *upkeep) proposeTime(m *member, item protocol.Item) {
-	if m.timersAwaitClock() {
+	if m.timersAwaitClock() || m.applier.AwaitsRestore() {
 		return
 	}
 	if m.host.Health.reserve.TakesEntries(m.spec.Group) && !m.tablesLackDisk() && !u.firing.Swap(true) {

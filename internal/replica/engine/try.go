@@ -121,6 +121,9 @@ func (r *trialRun) run(m *member, w *applier.Worker) ([]byte, error) {
 	if err := r.left(); err != nil {
 		return nil, err
 	}
+	if m.applier.AwaitsRestore() {
+		return nil, m.applier.RestoreError()
+	}
 	if size, limit := len(r.query), m.applier.Config().MaxCommandBytes; size > limit && r.trial.Mode == typedef.Try {
 		return nil, fmt.Errorf("%w: the calls of a transaction have %d bytes, and MaxCommandBytes allows %d", group.ErrCommandTooLarge, size, limit)
 	}

@@ -31,7 +31,8 @@ func (h *Directory) MayElect(g ident.GroupID) bool {
 }
 
 // ExpectVisits names the types whose objects the fleet is visiting for a new consumer. Such a member leaves the memory
-// soon after its first load since the deploy. Otherwise tens of thousands would stay, and slow down the garbage collector.
+// soon after its first load since the deploy. Otherwise tens of thousands would stay, and slow down the garbage
+// collector.
 func (h *Directory) ExpectVisits(types []string) { h.memory.ExpectVisits(types) }
 
 // tally counts the voters of an unloaded member's group.
@@ -231,6 +232,8 @@ func (h *loader) keepAppointments() {
 			return -1
 		case leader != 0:
 			return 0
+		case u.Index == 1 && h.appliers.AwaitsRestore(g, false): // it would only wait in memory
+			return -1
 		case t.Here == 0:
 			return t.Up // learners come last
 		default:

@@ -49,7 +49,7 @@ func isRelayable(op rpc.Operation) bool {
 	switch op {
 	case rpc.OpRelay: // it could go in a circle
 		return false
-	case rpc.OpForwardMove, rpc.OpReadState, rpc.OpBatch, rpc.OpSeeds, rpc.OpStart, rpc.OpCreateVote,
+	case rpc.OpForwardMove, rpc.OpReadState, rpc.OpBatch, rpc.OpSeeds, rpc.OpPlant, rpc.OpStart, rpc.OpCreateVote,
 		rpc.OpRefuse, rpc.OpRefuseRelease4, rpc.OpRefuseRelease5, rpc.OpRefuseRelease6, rpc.OpRecoverCatalog:
 		return false
 	}

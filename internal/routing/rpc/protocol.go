@@ -108,6 +108,7 @@ const (
 	OpRefuseRelease6                      // as OpRefuse, for processes that release 7 still accepts
 	OpRetired                             // control.retiredRequest: groups that must never serve again
 	OpFailingTimers                       // api.About: the objects whose timers keep failing there
+	OpPlant                               // control.PlantRequest: the first states of restored groups
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

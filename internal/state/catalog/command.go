@@ -72,6 +72,8 @@ var commandTypes = [...]reflect.Type{
 	38: reflect.TypeFor[*SetRole](),
 	39: reflect.TypeFor[*ClaimName](),
 	40: reflect.TypeFor[*LingerForRejections](),
+	41: reflect.TypeFor[*LoadGroups](),
+	42: reflect.TypeFor[*ServeGroups](),
 }
 
 // Encode returns the bytes to propose. It refuses a command beyond the limits with

@@ -59,6 +59,15 @@ func (a *AddGroup) check() error {
 }
 
 func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
+	g, err := a.add(m, at, 1)
+	if err != nil {
+		return nil, err
+	}
+	return groupResult(g), nil
+}
+
+// add adds the group. With Load, it begins with the given PhaseEpoch.
+func (a *AddGroup) add(m *Machine, at moment, phaseEpoch uint64) (*Group, error) {
 	if err := m.nameFree(a.Name, a.Replaces); err != nil {
 		return nil, err
 	}
@@ -79,11 +88,11 @@ func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		Membership: &Membership{Preferred: a.Preferred, Progress: new(Progress)}, Rare: &Rare{Recovered: a.Recovered},
 	}
 	if a.Load {
-		g.Loaded, g.Phase, g.PhaseEpoch, g.PhaseSince = true, Loading, 1, at.time
+		g.Loaded, g.Phase, g.PhaseEpoch, g.PhaseSince = true, Loading, phaseEpoch, at.time
 		g.Replaces, g.ReplacesEpoch = a.Replaces, a.ReplacesEpoch
 	}
 	m.beginGroup(g, a.Members, at)
-	return groupResult(g), nil
+	return g, nil
 }
 
 // mayCreate refuses new groups if they were too many. maxOfType is AddGroup.MaxOfType.

@@ -30,7 +30,7 @@ func headOf(b []byte) *encodedHead {
 func changesOnlyTable(c Command) bool {
 	switch c.(type) {
 	case *BeginGroups, *beginAtHome, *AddGroup, *addAtHome, *AddGroups, *SetTargets, *Report, *Reports,
-		*EndGroup, *DropEnded, *SetLife, *LingerForRejections, *PassTime:
+		*EndGroup, *DropEnded, *SetLife, *LingerForRejections, *PassTime, *LoadGroups, *ServeGroups:
 		return true
 	}
 	return false

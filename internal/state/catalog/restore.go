@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 )
 
@@ -28,6 +29,9 @@ type Restore struct {
 	// Enforced lets the catalog refuse creations that were in flight when the record was written. Release 4 would apply them, so
 	// set it only if all nodes are newer.
 	Enforced bool `json:"enforced,omitempty"`
+	// PlantsFrom is the lowest GroupID that the restore or an interrupted attempt may have planted. It is 0 without
+	// feature.BulkRestores.
+	PlantsFrom ident.GroupID `json:"plants_from,omitempty"`
 }
 
 // restorePrefix begins the keys of restores among the settings.
@@ -146,6 +150,14 @@ func (all Restores) Incomplete() Restores {
 // Close reports whether a group must stay closed.
 func (all Restores) Close(g *Group) bool {
 	return slices.ContainsFunc(all, func(r Restore) bool { return !r.Complete && r.Covers(g) })
+}
+
+// KeepWaiting reports whether a group that has no seal must wait for a restore. g is nil if its record is not known. A
+// restore that is repeated after it was complete covers groups that have served since, and these go on.
+func (all Restores) KeepWaiting(id ident.GroupID, g *Group) bool {
+	return slices.ContainsFunc(all, func(r Restore) bool {
+		return !r.Complete && r.PlantsFrom != 0 && id >= r.PlantsFrom && (g == nil || r.Covers(g))
+	})
 }
 
 // PausedOrigin returns the text with which Recovered must begin in a group that replaces g, so that its effects stay

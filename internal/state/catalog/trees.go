@@ -30,6 +30,11 @@ func (t groupTree) ReplaceOrInsert(g *Group)       { groupsIn(t).ReplaceOrInsert
 func (t groupTree) Delete(g *Group)                { groupsIn(t).Delete(g) }
 func (t groupTree) Clone() groupTree               { return groupTree{groupsIn(t).Clone()} }
 
+// AscendFrom yields the groups that do not come before first.
+func (t groupTree) AscendFrom(first *Group, yield func(*Group) bool) {
+	groupsIn(t).AscendGreaterOrEqual(first, yield)
+}
+
 // An endedTree is a B-tree of ended groups, in the order of compareEnded.
 type endedTree struct{ tree any }
 

@@ -136,6 +136,10 @@ type Store interface {
 	// PutMember creates or replaces a member's record.
 	PutMember(k Key, record []byte) error
 
+	// AddMembers creates the records and snapshots of members in one transaction. If one of them has a record
+	// already, it changes nothing and returns ErrStale.
+	AddMembers([]NewMember) error
+
 	// DeleteMember removes a member's record and snapshot, if they exist. Snapshots
 	// that are still being written cannot be committed afterwards. Open ones can be
 	// read to the end.

@@ -100,7 +100,7 @@ func All() []Mutant {
 		diagnosisMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, leaseMutants,
 		togetherMutants, attemptMutants, directMutants, seriesMutants, operatorMutants, operatorIndexMutants, commandMutants,
 		modelMutants, tableModelMutants, editMutants, functionMutants, deployMutants, historyMutants, indexMutants,
-		creationMutants, outcomeMutants, identityMutants, finishMutants, rejectionMutants, workMutants,
+		creationMutants, outcomeMutants, identityMutants, finishMutants, rejectionMutants, bulkRestoreMutants, workMutants,
 		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
 		copysetMutants, adoptedIndexMutants,
 		fewLinksMutants, subscriberMutants, simulatedSubscriberMutants,

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -60,6 +61,35 @@ func (s *fleetStorage) PutMember(k store.Key, record []byte) error {
 		return nil // it never runs, so it may be one that was deleted before
 	}
 	s.m.f.hosted(s.m.node, &spec)
+	return nil
+}
+
+// AddMembers implements store.Store. It takes single steps, so that the run sees each of them. A process does not
+// outlive a failure between two steps.
+func (s *fleetStorage) AddMembers(members []store.NewMember) error {
+	if s.d.full {
+		return store.ErrFull
+	}
+	for _, m := range members {
+		if _, err := s.Member(m.Key); err == nil {
+			return store.ErrStale
+		}
+	}
+	for _, m := range members {
+		if err := s.PutMember(m.Key, m.Record); err != nil {
+			return err
+		}
+		w, err := s.CreateSnapshot(m.Key)
+		if err != nil {
+			return err
+		}
+		if _, err := w.Write(m.Body); err != nil {
+			return err
+		}
+		if err := w.Commit(m.Snapshot); err != nil {
+			return errors.Join(err, s.Store.DeleteMember(m.Key))
+		}
+	}
 	return nil
 }
 

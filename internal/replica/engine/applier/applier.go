@@ -84,6 +84,9 @@ type Node struct {
 	LongCut     longcut.States
 	ChangedKeys changedkeys.Logs
 
+	// SomeAwaitRestore is set while a member in memory may do so, see Applier.AwaitsRestore.
+	SomeAwaitRestore atomic.Bool
+
 	keyChecks keyCheckMemory
 	keyQueue  keyCheckQueue
 }

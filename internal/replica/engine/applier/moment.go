@@ -72,6 +72,8 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 			return nil, sn.a.Ended()
 		case s.Sealed != 0: // it may be an archive, and another group may have the name
 			return nil, s.SealedError()
+		case sn.a.AwaitsRestore():
+			return nil, sn.a.RestoreError()
 		case want.History:
 			h, err := s.Past().Pinned(want.AsOf, want.Members)
 			return &Moment{History: h}, cmp.Or(sn.a.Unread(s), err)

@@ -36,6 +36,7 @@ type published struct {
 	ledger          atomics.Pointer[Ledger]        // nil in most groups
 	comparable      atomic.Bool                    // the machine can be compared with others, see checksum.go
 	unloaded        atomic.Bool
+	awaitsRestore   atomic.Bool
 }
 
 // Kind says how a group's commands run.

@@ -81,6 +81,9 @@ func (qs *Queries) queryMachine(ctx context.Context, q typedef.Query) (result []
 	if qs.a.state.Ready() && qs.a.sealed.Load() != 0 {
 		return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, qs.a.state.SealedError())
 	}
+	if qs.a.AwaitsRestore() {
+		return nil, false, qs.a.RestoreError()
+	}
 	if err := qs.a.state.Gone(qs.a.ReadableRules()); err != nil {
 		if q.Kind != typedef.PastQuery && q.Kind != typedef.InquiryQuery {
 			return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, err)

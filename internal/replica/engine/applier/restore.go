@@ -66,6 +66,7 @@ func (a *Applier) restore(small *durable.SmallSnapshot) (err error) {
 	if err != nil || !a.state.Ready() { // then the state comes later, see WriteFirstState
 		return err
 	}
+	a.noteRestore()
 	if found {
 		if !loading {
 			if a.membership, err = consensus.DecodeConfiguration(s.Config); err != nil {

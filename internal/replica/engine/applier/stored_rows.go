@@ -49,6 +49,8 @@ func (r RowsRequest) read(name string, a *Applier, s *rsm.State) (out StoredRows
 		return out, a.Ended()
 	case s.Sealed != 0: // it may be an archive, and another group may have the name
 		return out, fmt.Errorf("group %q: %w", name, s.SealedError())
+	case a.AwaitsRestore():
+		return out, a.RestoreError()
 	}
 	a.ExamineTables(s, math.MaxInt64)
 	searches := r.Index != "" || r.Key != ""

@@ -47,6 +47,8 @@ func (qs *Queries) queryWatched(ctx context.Context, query string, index uint64)
 	r.Index = qs.a.state.Index
 	if qs.a.sealed.Load() != 0 {
 		r.Closed = qs.a.state.SealedError()
+	} else if qs.a.AwaitsRestore() {
+		r.Closed = protocol.ErrRemoved
 	} else if gone := qs.a.state.Gone(qs.a.ReadableRules()); gone != nil {
 		if qs.a.machineMu.RUnlock(); gone == protocol.ErrDormant {
 			gone = ErrLifeEnded

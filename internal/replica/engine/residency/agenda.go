@@ -85,5 +85,17 @@ func (t *Table) Due(
 	return load
 }
 
+// LookAtOverdue makes Due look at all members that are due again, without waiting for their retries.
+func (t *Table) LookAtOverdue() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.agenda.time.Load()
+	for place := range uint32(t.unloaded.count + len(t.unloaded.free)) {
+		if row := t.unloaded.at(place); row.group != 0 && row.Due != 0 && row.Due-int64(agendaLead) <= now {
+			duequeue.Move(&t.agenda.queue, row.ticket, now)
+		}
+	}
+}
+
 // Kept says that the load and the election of a member that was due have ended.
 func (t *Table) Kept() { t.agenda.underWay.Add(-1) }

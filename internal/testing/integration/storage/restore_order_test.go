@@ -26,7 +26,8 @@ func withoutArchives(t *testing.T, file []byte) []byte {
 	w, err := backup.NewWriter(&out, r.Head)
 	check(err)
 	for g, err := r.Next(); err != io.EOF; g, err = r.Next() {
-		if check(err); g.Kept {
+		check(err)
+		if g.Kept {
 			continue
 		}
 		check(w.Begin(*g))

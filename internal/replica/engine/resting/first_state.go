@@ -1,0 +1,106 @@
+package resting
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
+)
+
+// A FirstState is the snapshot with which all initial members of a restored group are planted. It has no seal.
+type FirstState struct {
+	_msgpack struct{} `msgpack:",as_array"` //lint:ignore U1000 the codec reads its tag
+
+	Group ident.GroupID
+	Body  []byte
+	// Idle and Due are as in store.Snapshot. Work that is pending, such as an effect, is due at once.
+	Idle bool
+	Due  store.Due
+}
+
+// NewFirstState turns the state of any group into the first one of a new group. Of spec, it needs neither Member nor
+// InitialVoters. It returns false if the group cannot be planted: its state is too large or lingers, or this program
+// cannot read it.
+func NewFirstState(spec *durable.Spec, typ group.Type, state []byte) (first FirstState, ok bool) {
+	defer func() {
+		if recover() != nil { // the member that gets this state reports the panic
+			ok = false
+		}
+	}()
+	config, err := rsm.DecodeConfig(spec.Config)
+	if err != nil {
+		return first, false
+	}
+	now := func() time.Time { return time.Unix(0, spec.Created) }
+	id := program.Identity{
+		Group: spec.Group, Name: spec.Name, Created: spec.Created, Loaded: true, Type: typ,
+		KnownRules: feature.Newest, InFleet: true, Now: &now,
+	}
+	var s rsm.State
+	s.Init(id, config, firstIndex, spec.Created)
+	rest := bytes.NewBuffer(state)
+	head, err := s.Transplant(rest, 0)
+	if err != nil || len(head)+rest.Len() > store.MaxFirstBody {
+		return first, false
+	}
+	first = FirstState{Group: spec.Group, Body: append(head, rest.Bytes()...)}
+	s.Init(id, config, firstIndex, spec.Created)
+	if s.Restore(bytes.NewBuffer(first.Body), firstIndex) != nil || s.Ledger.Dormant() {
+		return first, false
+	}
+	// A group whose time is ahead of the clocks counts it by itself, so it stays in memory.
+	if first.Idle = s.Config.UnloadAfter > 0 && s.Config.SleepAfter >= 0 && s.Time == spec.Created; first.Idle {
+		first.Due = dueOf(&s)
+	}
+	return first, true
+}
+
+// firstIndex is that of a group's first snapshot, see durable.Spec.InitialMeta.
+const firstIndex = 1
+
+// dueOf returns when a group needs a leader although nobody calls it.
+func dueOf(s *rsm.State) store.Due {
+	due := store.Due{Time: s.Time, Timer: rsm.Earliest(s.NextDue(), s.Past().TrimDue()), Timers: uint32(s.Timers.Len())}
+	if hasWork(s) {
+		due.Timer = s.Time
+	}
+	if due.Timer == 0 && due.Timers == 0 && s.Build.RemoveAfter() == 0 {
+		return store.Due{}
+	}
+	return due
+}
+
+// hasWork reports whether a leader has something to do or to report at once.
+func hasWork(s *rsm.State) bool {
+	sum, all := s.Summary(), &s.Timers
+	inLedger := sum.Errands || sum.Frozen || sum.Holder != (protocol.ID{})
+	timersWait := len(all.Held())+len(s.Unrunnable())+len(all.WaitingOperations()) > 0
+	timersFail := all.NumFailed() > 0 || all.Trouble() != (timers.Trouble{})
+	return s.Effects.Len() > 0 || inLedger || timersWait || timersFail
+}
+
+// Stored returns what the store keeps of a member that begins with this state.
+func (f *FirstState) Stored(spec *durable.Spec) (store.NewMember, error) {
+	record, err := msgpack.Marshal(&durable.Record{Spec: *spec})
+	if err != nil {
+		return store.NewMember{}, fmt.Errorf("group %q: encode the member's record: %w", spec.Name, err)
+	}
+	meta := spec.InitialMeta()
+	s := store.Snapshot{
+		Index: meta.Index, Term: meta.Term, Config: meta.Config.AppendBinary(nil), ConfigIndex: meta.ConfigIndex,
+		VoteTerm: meta.Term, Idle: f.Idle, Due: f.Due, Size: int64(len(f.Body)),
+	}
+	stored := store.MemberRecord{Key: spec.Key(), Record: record, Snapshot: s}
+	return store.NewMember{MemberRecord: stored, Body: f.Body}, nil
+}
