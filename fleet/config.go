@@ -254,7 +254,7 @@ type Backups struct {
 	Encrypter view.BackupEncrypter
 	// Continuous is the interval at which the fleet backs up what has changed, for example 10 s. It is from 100 ms to
 	// 1 h, and 0 turns continuous backups off. Of the nodes that have it, one writes at a time, and another takes over
-	// within a minute if that node fails. Give them all the same settings. See [Backups.OpenPoint] for how to restore.
+	// within a minute if that node dies. Give them all the same settings. See [Backups.OpenPoint] for how to restore.
 	Continuous time.Duration
 	// Window is how far back a continuous backup can restore the fleet. Default 24 h, at least 1 min.
 	Window time.Duration

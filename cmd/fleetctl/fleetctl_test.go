@@ -20,6 +20,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	runAsDrillNode()
 	parallel.Allow(8)
 	// msgpack keeps a goroutine for each type that it has decoded, here in the nodes of real fleets.
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/vmihailenco/msgpack/v5.cachedValue.func1"))

@@ -194,4 +194,4 @@ var backupMutants = append([]Mutant{
 		Why:      "only fleetctl queries backups",
 		CaughtBy: "./internal/admin/backupsource -run ^TestHazard63_ABackupShowsOneMoment$",
 	},
-}, scheduleMutants...)
+}, append(scheduleMutants, continuousMutants...)...)

@@ -1,6 +1,7 @@
 package series
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -68,7 +69,7 @@ func TestAnotherNodeTakesOverWithinAMinute(t *testing.T) {
 	}
 }
 
-func TestNothingIsWrittenBeforeAnUpgradeOrWithoutGroups(t *testing.T) {
+func TestHazard490_NothingIsWrittenBeforeAnUpgradeOrWithoutGroups(t *testing.T) {
 	inWorld(t, 1, true, func(t *testing.T, w *world) {
 		n := w.nodes[0]
 		w.fleet.Upgraded, w.noGroups = false, true
@@ -167,18 +168,69 @@ func TestHazard490_AnIncrementDuringARestoreOrRewindIsNoPoint(t *testing.T) {
 func TestHazard490_AJumpOfTheClockRemovesNothing(t *testing.T) {
 	inWorld(t, 1, true, func(t *testing.T, w *world) {
 		n := w.nodes[0]
-		w.interval = time.Minute
+		w.interval, w.idle = time.Minute, true // so that no point needs the second one
 		n.start()
 		time.Sleep(5 * time.Minute)
-		var first File
-		w.do(func() { first, w.skew = n.bucket.listing(NameOf(w.fleet.History)).Points()[0], 1000*time.Hour })
+		var second File
+		w.do(func() { second, w.skew = n.bucket.listing(NameOf(w.fleet.History)).Points()[1], 1000*time.Hour })
 		time.Sleep(2 * surveyEvery)
 		w.do(func() { w.skew = 0 })
 		time.Sleep(2 * time.Minute)
 		w.do(func() {
-			l := n.bucket.listing(first.Series)
-			if newest, _ := l.Choose(time.Time{}); !l.Whole(first) || time.Since(newest.Start).Abs() > 2*time.Minute {
-				t.Errorf("the first point is whole: %t; the newest one is %s", l.Whole(first), newest.Name())
+			l := n.bucket.listing(second.Series)
+			if newest, _ := l.Choose(time.Time{}); !l.Whole(second) || time.Since(newest.Start).Abs() > 2*time.Minute {
+				t.Errorf("the second point is whole: %t; the newest one is %s", l.Whole(second), newest.Name())
+			}
+		})
+	})
+}
+
+func TestHazard490_ARecoveredCatalogGetsANewBase(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		w.startAll()
+		time.Sleep(time.Minute)
+		w.do(func() { w.fleet.Catalog++ })
+		time.Sleep(time.Minute)
+		if bases, age := w.nodes[0].stored(); bases != 2 || age > 11*time.Second {
+			t.Errorf("%d bases, and a point of %s", bases, age)
+		}
+	})
+}
+
+func TestHazard490_AnotherSeriesStaysAndIsReported(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		n, former := w.nodes[0], NameOf(w.fleet.History)
+		w.interval, w.window, w.tick = time.Minute, time.Minute, 10*time.Second
+		n.start()
+		time.Sleep(90 * time.Minute)
+		n.stop()
+		files := len(n.bucket.listing(former).Files)
+		w.fleet.History.Restored = "today"
+		time.Sleep(2 * time.Hour)
+		n.start()
+		time.Sleep(2 * surveyEvery)
+		problems := n.writer.Problems()
+		w.do(func() {
+			left := len(n.bucket.listing(former).Files)
+			if left != files || len(problems) != 1 || !strings.HasSuffix(problems[0].Reason, "series "+former) {
+				t.Errorf("%d of %d files are left, and the problems are %v", left, files, problems)
+			}
+		})
+	})
+}
+
+func TestHazard490_AFileThatCannotBeRemovedKeepsItsAncestors(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		n := w.nodes[0]
+		w.interval, w.window, w.tick, w.faults[removalsFail] = 2*time.Minute, time.Minute, 10*time.Second, true
+		n.start()
+		time.Sleep(3 * time.Hour)
+		problems := n.writer.Problems()
+		w.do(func() {
+			l := n.bucket.listing(NameOf(w.fleet.History))
+			broken := slices.ContainsFunc(l.Files, func(f File) bool { return !l.Whole(f) })
+			if broken || len(problems) != 1 || problems[0].Kind != "backup_not_removed" {
+				t.Errorf("a file has lost an ancestor: %t; the problems are %v", broken, problems)
 			}
 		})
 	})
