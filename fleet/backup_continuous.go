@@ -31,8 +31,8 @@ func (b Backups) Points(ctx context.Context) (points []view.BackupPoint, err err
 	return points, nil
 }
 
-// OpenPoint opens a point of the continuous backup in Dir or Store, for [Node.Restore]. The reader works until ctx ends,
-// and the caller must close it. OpenPoint needs no node.
+// OpenPoint opens a point of the continuous backup in Dir or Store, for [Node.Restore]. The reader works until ctx
+// ends, and the caller must close it. OpenPoint needs no node.
 //
 // The error is [io/fs.ErrNotExist] if there is no such point, or if one of its files is missing. It is
 // [group.ErrInvalidArgument] if there are several series and o names none. Damage is only found by reading, for example

@@ -141,8 +141,9 @@ func (n *Node) tie() {
 	// The admin API listens before the log is read, so the metrics and the inspector exist before what they show.
 	n.metrics.Sources = metrics.Sources{
 		Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Effects: n.host.Effects,
-		Wal: n.wal, Courier: n.courier, Backups: n.backups, Series: n.series, Scrubber: n.scrubber, Eraser: n.eraser, Indexes: n.indexes, Inspector: n.inspector,
+		Wal: n.wal, Courier: n.courier, Backups: n.backups, Scrubber: n.scrubber, Eraser: n.eraser, Indexes: n.indexes, Inspector: n.inspector,
 		Groups: n.control.Groups, Types: n.cfg.Types, MemberMemory: n.cfg.MemberMemory, InMemory: n.cfg.InMemory,
+		Series: n.series,
 	}
 	*n.inspector = diagnostics.Inspector{
 		ID: n.id, Name: n.cfg.Name, Folder: n.cfg.folder(), Join: n.cfg.Join, TLS: n.certificates.ForNodes() != nil, NodeLimits: n.cfg.limits(), Exec: n.exec,

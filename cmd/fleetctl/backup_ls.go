@@ -62,7 +62,8 @@ func newBackupList(a *app) *cobra.Command {
 				return err
 			}
 			if in == nil || len(in.series) == 0 {
-				return failure("there is no continuous backup in "+args[0], "give the --backup-dir of a node with --backup-continuous", httpapi.KindNotFound)
+				return failure("there is no continuous backup in "+args[0],
+					"give the --backup-dir of a node with --backup-continuous", httpapi.KindNotFound)
 			}
 			var all []window
 			for _, l := range in.series {
@@ -82,14 +83,16 @@ func newBackupList(a *app) *cobra.Command {
 }
 
 func (a *app) printWindows(all []window) error {
-	g := &grid{header: []string{"SERIES", "FROM", "TO", "AGE", "POINTS", "LONGEST GAP", "BASES", "SIZE", "BROKEN"}, spare: true}
+	g := &grid{header: []string{"SERIES", "FROM", "TO", "AGE", "POINTS",
+		"LONGEST GAP", "BASES", "SIZE", "BROKEN"}, spare: true}
 	for _, w := range all {
 		var from, to, age string
 		if len(w.Points) > 0 {
 			newest := w.Points[len(w.Points)-1]
 			from, to, age = exactTime(w.Points[0].End), exactTime(newest.End), roughly(time.Since(newest.Start))
 		}
-		g.add(w.Series, from, to, age, len(w.Points), roughly(w.LongestGap), w.Bases, byteSize(w.Bytes), textIf(w.Broken > 0, fmt.Sprint(w.Broken)))
+		g.add(w.Series, from, to, age, len(w.Points), roughly(w.LongestGap), w.Bases,
+			byteSize(w.Bytes), textIf(w.Broken > 0, fmt.Sprint(w.Broken)))
 	}
 	return a.printGrid(g)
 }

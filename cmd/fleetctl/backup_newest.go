@@ -132,8 +132,8 @@ func newestIsReadable(readable, unreadable []candidate) error {
 	return failure("the newest backup cannot be read: "+newest.err.Error(), remedy, httpapi.KindUnhealthy)
 }
 
-// suggestOlder names the next backup of a folder if its newest one has turned out to be damaged, or to lack its base. It returns err,
-// or for a point of a continuous backup an error that names an intact one.
+// suggestOlder names the next backup of a folder if its newest one has turned out to be damaged, or to lack its base.
+// It returns err, or for a point of a continuous backup an error that names an intact one.
 func (s *storage) suggestOlder(err error) error {
 	if err != nil && s.point != nil {
 		return s.nameIntactPoint(err)

@@ -39,7 +39,8 @@ type pointChoice struct {
 
 func pointFlags(cmd *cobra.Command, c *pointChoice) {
 	timeFlag(cmd, &c.at, "at", "use the newest point of a continuous backup that had ended at")
-	cmd.Flags().StringVar(&c.series, "series", "", "use this series, if several fleets have continuous backups in one place")
+	cmd.Flags().StringVar(&c.series, "series", "",
+		"use this series, if several fleets have continuous backups in one place")
 }
 
 // A place is a directory or an S3 prefix, with the continuous backups in it.
@@ -114,7 +115,8 @@ func (s *storage) pointFiles(given []string) (paths []string, err error) {
 	p := s.point
 	p.checked = make(map[string]error)
 	if p.IsPoint() {
-		fmt.Fprintf(s.app.errs, "using point %s, with everything that was acknowledged before %s and nothing that was sent after %s\n",
+		fmt.Fprintf(s.app.errs,
+			"using point %s, with everything that was acknowledged before %s and nothing that was sent after %s\n",
 			p.ID, exactTime(p.Start), exactTime(p.End))
 	}
 	if late := s.choice.at.Sub(p.End); late > time.Minute {
@@ -123,10 +125,14 @@ func (s *storage) pointFiles(given []string) (paths []string, err error) {
 	if p.chain, err = p.listing.Chain(p.File); err != nil {
 		return nil, failure(err.Error(), "", httpapi.KindUnhealthy)
 	}
+	return p.paths(), nil
+}
+
+func (p *chosenPoint) paths() (paths []string) {
 	for _, f := range p.chain {
 		paths = append(paths, p.in.path+f.Name())
 	}
-	return paths, nil
+	return paths
 }
 
 func (c pointChoice) chooses() bool { return !c.at.IsZero() || c.series != "" }
@@ -150,7 +156,8 @@ func (s *storage) choosePoint(path string) (*chosenPoint, error) {
 	case err != nil && fleets3.IsURL(path) && !s.choice.chooses():
 		return nil, nil
 	case err != nil:
-		return nil, failure(fmt.Sprintf("in %s, %v", in.path, err), "check the path, or name the file of a backup", httpapi.KindNotFound)
+		return nil, failure(fmt.Sprintf("in %s, %v", in.path, err),
+			"check the path, or name the file of a backup", httpapi.KindNotFound)
 	}
 	f, err := l.Choose(s.choice.at)
 	if err != nil {
@@ -167,7 +174,8 @@ func (s *storage) choosePoint(path string) (*chosenPoint, error) {
 // namedPoint returns the chain of one file, which need not be a point.
 func (s *storage) namedPoint(dir string, f series.File) (*chosenPoint, error) {
 	if f.Kind == series.Base {
-		return nil, usagef("give its directory or S3 prefix", "%s is the base of a continuous backup, and cannot be used by itself", f.Name())
+		return nil, usagef("give its directory or S3 prefix",
+			"%s is the base of a continuous backup, and cannot be used by itself", f.Name())
 	}
 	in, err := s.placeAt(dir)
 	if err != nil {
@@ -205,7 +213,8 @@ func (s *storage) interruptedPoint(in *place) (*chosenPoint, error) {
 			}
 			wanted, _ := l.At(s.choice.at, nil)
 			if (!s.choice.at.IsZero() && wanted.ID != f.ID) || (s.choice.series != "" && s.choice.series != l.Series) {
-				return nil, failure(fmt.Sprintf("an incomplete restore of these groups uses point %s, and your flags choose another", f.ID),
+				return nil, failure(
+					fmt.Sprintf("an incomplete restore of these groups uses point %s, and your flags choose another", f.ID),
 					"leave out --at and --series to continue that restore, or end it with fleetctl backup accept", httpapi.KindRefused)
 			}
 			fmt.Fprintln(s.app.errs, "continuing an incomplete restore")
@@ -339,10 +348,34 @@ func (s *storage) nameIntactPoint(err error) error {
 	return failure(err.Error(), remedy, httpapi.KindUnhealthy)
 }
 
+// fileToInspect returns the newest file of the backup or point at a path.
+func (s *storage) fileToInspect(path string) (string, error) {
+	if _, f, ok := seriesFile(path); ok && f.Kind == series.Base {
+		return path, nil
+	}
+	paths, err := s.pointFiles([]string{path})
+	switch {
+	case err != nil:
+		return "", s.suggestOlder(err)
+	case paths != nil:
+		return paths[0], nil
+	}
+	return s.resolve(path)
+}
+
+// ancestors returns a file and those that it is based on. The names of a point's files spare reading all heads.
+func (s *storage) ancestors(path string) ([]string, error) {
+	if s.point != nil {
+		return s.point.paths(), nil
+	}
+	return backup.Files(s, path)
+}
+
 // describeFiles names the files of a backup in a sentence.
 func (s *storage) describeFiles(files []string) string {
 	if p := s.point; p != nil {
-		return fmt.Sprintf("%s %s, which has %s with %s", pointOrIncrement(p.File), p.ID, plural(len(files), "file"), byteSize(series.SizeOf(p.chain)))
+		return fmt.Sprintf("%s %s, which has %s with %s", pointOrIncrement(p.File), p.ID,
+			plural(len(files), "file"), byteSize(series.SizeOf(p.chain)))
 	}
 	return quote.Line(strings.Join(files, " and "))
 }

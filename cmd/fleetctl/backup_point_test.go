@@ -40,7 +40,8 @@ func writeSeries(t *testing.T, b fleet.Backups) (points []view.BackupPoint) {
 
 // useEmptyFleet points fleetctl at a real node.
 func (s *stand) useEmptyFleet(t *testing.T) *fleet.Node {
-	c := fleet.Config{Types: []group.Type{testbed.CounterType}, Logger: slog.New(slog.DiscardHandler), Admin: "127.0.0.1:0"}
+	c := fleet.Config{Types: []group.Type{testbed.CounterType}, Logger: slog.New(slog.DiscardHandler)}
+	c.Admin = "127.0.0.1:0"
 	n := fleettest.StartWith(t, c).Node(0)
 	s.env["FLEET_ADDR"] = n.AdminAddr()
 	return n
@@ -66,12 +67,20 @@ func TestHazard490_ChoosingAPoint(t *testing.T) {
 	s.backup(0, "3 groups can be restored from point", "verify", dir)
 	s.backup(0, "2 groups can be restored from point "+second.ID, "verify", dir, "--at", exactTime(second.End))
 	s.backup(0, "1 group can be restored from point "+first.ID, "verify", fileOf(t, dir, first))
-	s.backup(0, "using point "+first.ID, "restore", dir, "--at", exactTime(first.End.Add(time.Millisecond)), "--group", "a", "--dry-run")
+	s.backup(0, "using point "+first.ID, "restore", dir, "--at", exactTime(first.End.Add(time.Millisecond)),
+		"--group", "a", "--dry-run")
 	s.backup(exitNotFound, "no such group", "restore", dir, "--at", exactTime(first.End), "--group", "b")
 	s.backup(exitNotFound, "the oldest one ended at", "verify", dir, "--at", exactTime(first.End.Add(-time.Hour)))
 	s.backup(0, "there is no point in between", "verify", dir, "--at", exactTime(first.End.Add(time.Hour)))
 	s.backup(exitUsage, "--at and --series choose", "verify", "backup_test.go", "--at", "1m")
-	if _, _, errs := s.run("backup", "verify", dir, "--at", exactTime(second.End.Add(-time.Microsecond))); strings.Contains(errs, second.ID) {
+	s.backup(0, "\nb\tcounter\t", "inspect", dir)
+	s.backup(0, "\na\tcounter\t", "inspect", dir, "--at", exactTime(second.End))
+	_, out, _ := s.run("sql", "--backup", dir, "--at", exactTime(second.End), "SELECT count(*) FROM counter")
+	if !strings.HasSuffix(out, "\n2\n") {
+		t.Error(out)
+	}
+	early := exactTime(second.End.Add(-time.Microsecond))
+	if _, _, errs := s.run("backup", "verify", dir, "--at", early); strings.Contains(errs, second.ID) {
 		t.Errorf("a point was chosen before its end: %s", errs)
 	}
 

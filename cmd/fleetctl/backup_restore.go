@@ -20,17 +20,19 @@ import (
 
 func newBackupInspect(a *app) *cobra.Command {
 	var selected view.Selection
+	var choice pointChoice
 	cmd := &cobra.Command{
 		Use:   "inspect FILE",
 		Short: "List the groups in a backup",
 		Long: "inspect lists the groups in a backup. It needs no running node, and no key for an encrypted backup.\n\n" +
 			"The PLACE column shows where a group's state is stored: in this file, in the earlier backup that\n" +
 			"this one is based on, partly in each (patch), or nowhere (missing). The KEPT column marks archives,\n" +
-			"which are the saved states of removed groups." + s3Help,
+			"which are the saved states of removed groups." + pointHelp + s3Help,
 		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := a.storage(cmd.Context())
-			file, err := in.resolve(args[0])
+			in.choice = choice
+			file, err := in.fileToInspect(args[0])
 			if err != nil {
 				return err
 			}
@@ -75,6 +77,7 @@ func newBackupInspect(a *app) *cobra.Command {
 		},
 	}
 	selectionFlags(cmd, &selected)
+	pointFlags(cmd, &choice)
 	return cmd
 }
 

@@ -81,7 +81,7 @@ func (e *earlier) describe(head backup.Head, entries []backup.Entry) view.Backup
 
 // listChain completes the list of a sparse backup from the files that it is based on. After an error it returns the given list.
 func (s *storage) listChain(path string, head backup.Head, entries []backup.Entry) (backup.Head, []backup.Entry, error) {
-	files, err := backup.Files(s, path)
+	files, err := s.ancestors(path)
 	if err != nil {
 		return head, entries, err
 	}

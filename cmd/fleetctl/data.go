@@ -19,6 +19,7 @@ import (
 type dataFlags struct {
 	backups  []string
 	identity string
+	point    pointChoice
 	partial  bool
 	asOf     time.Time
 	asStored bool
@@ -28,6 +29,7 @@ type dataFlags struct {
 func (f *dataFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.backups, "backup", nil, "read this backup, a file or an S3 URL, instead of the running fleet")
 	identityFlag(cmd, &f.identity)
+	pointFlags(cmd, &f.point)
 	timeFlag(cmd, &f.asOf, "as-of", "read all objects as they were at")
 	cmd.Flags().BoolVar(&f.partial, "partial", false, "leave out groups that cannot be read, and name them, instead of failing")
 	cmd.Flags().BoolVar(&f.asStored, "as-stored", false, "show a backup's rows of all versions without their migrations, and add a column with the version")
@@ -42,6 +44,9 @@ func rawValuesFlag(cmd *cobra.Command, raw *bool) {
 func (f *dataFlags) read(cmd *cobra.Command, a *app, do func(context.Context, relation.Source, []relation.Table) error) error {
 	if len(f.backups) == 0 && f.identity != "" {
 		return usagef("add --backup, or leave it out", "--identity is for an encrypted backup")
+	}
+	if len(f.backups) == 0 && f.point.chooses() {
+		return usagef("add --backup, or use --as-of", "--at and --series choose a point of a continuous backup")
 	}
 	if len(f.backups) == 0 && f.asStored {
 		return usagef("add --backup, or leave it out", "--as-stored is for a backup")
@@ -60,7 +65,7 @@ func (f *dataFlags) read(cmd *cobra.Command, a *app, do func(context.Context, re
 			return do(ctx, reported{byType{c, f.asOf}, a}, schema.Tables)
 		})
 	}
-	source, err := a.backupSource(cmd.Context(), f.backups, f.identity, f.asStored)
+	source, err := a.backupSource(cmd.Context(), f)
 	if err != nil {
 		return err
 	}

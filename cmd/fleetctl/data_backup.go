@@ -12,12 +12,13 @@ import (
 )
 
 // backupSource opens the backup in some files, which it reads once for that.
-func (a *app) backupSource(ctx context.Context, given []string, identity string, asStored bool) (relation.Source, error) {
+func (a *app) backupSource(ctx context.Context, f *dataFlags) (relation.Source, error) {
 	in := a.storage(ctx)
-	if err := in.decryptWith(identity); err != nil {
+	in.choice = f.point
+	if err := in.decryptWith(f.identity); err != nil {
 		return nil, err
 	}
-	files, err := in.files(given)
+	files, err := in.files(f.backups)
 	if err != nil {
 		return nil, in.suggestOlder(err)
 	}
@@ -26,7 +27,7 @@ func (a *app) backupSource(ctx context.Context, given []string, identity string,
 	if a.progress(""); err != nil {
 		return nil, in.suggestOlder(backupError(err))
 	}
-	if asStored {
+	if f.asStored {
 		source = source.AsStored()
 	}
 	return explainedBackup{source}, nil

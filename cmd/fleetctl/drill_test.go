@@ -37,7 +37,8 @@ func TestDisasterDrill(t *testing.T) {
 	server := seaweed.Start(t)
 	random := seed.Rand(t)
 	for round := range *drillRounds {
-		d := &drill{server: server, random: random, bucket: fmt.Sprintf("s3://%s/round%d", seaweed.Bucket, round), goesBack: round%3 == 2}
+		d := &drill{server: server, random: random, goesBack: round%3 == 2}
+		d.bucket = fmt.Sprintf("s3://%s/round%d", seaweed.Bucket, round)
 		if *drillRounds == 1 {
 			d.run(t)
 		} else if !t.Run(fmt.Sprint(round), d.run) {
@@ -147,7 +148,8 @@ func (d *drill) pay(ctx context.Context, c group.Caller, random *rand.Rand) {
 	from := random.IntN(drillTills)
 	a := attempt{way: []string{"transaction", "handle", "message", "timer"}[random.IntN(4)], sent: time.Now()}
 	d.mu.Lock()
-	p := payment{Number: len(d.attempts), Cents: 1 + random.IntN(100), To: tillName((from + 1 + random.IntN(drillTills-1)) % drillTills)}
+	p := payment{Number: len(d.attempts), Cents: 1 + random.IntN(100)}
+	p.To = tillName((from + 1 + random.IntN(drillTills-1)) % drillTills)
 	d.attempts = append(d.attempts, a)
 	d.mu.Unlock()
 	var err error
@@ -256,7 +258,8 @@ func (d *drill) checkPayments(t *testing.T, point view.BackupPoint, bookings map
 	for number, a := range d.attempts {
 		switch _, has := bookings[2*number]; {
 		case !has && !a.acknowledged.IsZero() && a.acknowledged.Before(point.Start):
-			t.Errorf("payment %d by %s is lost: it was acknowledged %s before the point", number, a.way, point.Start.Sub(a.acknowledged))
+			t.Errorf("payment %d by %s is lost: it was acknowledged %s before the point",
+				number, a.way, point.Start.Sub(a.acknowledged))
 		case has && a.sent.After(point.End):
 			t.Errorf("payment %d by %s is back: it was sent %s after the point", number, a.way, a.sent.Sub(point.End))
 		case has && a.rejected:

@@ -124,9 +124,11 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.StabilizationWindow, "stabilization-window", "how long to wait after a node joins or leaves before rebalancing members; 0s means the default")
 	f.Lookup("stabilization-window").DefValue = "30s, with --local 2s" // the defaults of fleet.Config
 	f.StringVar(&s.BackupDir, "backup-dir", s.BackupDir, "back up the whole fleet regularly to this directory or s3://BUCKET/PREFIX; set it on two or three nodes")
-	f.Var(&s.BackupContinuous, "backup-continuous", "back up what has changed to --backup-dir at this interval, such as 10s; 0s means never")
+	f.Var(&s.BackupContinuous, "backup-continuous",
+		"back up what has changed to --backup-dir at this interval, such as 10s; 0s means never")
 	f.Var(&s.BackupWindow, "backup-window", "how far back the continuous backup can restore the fleet")
-	f.Var(&s.BackupEvery, "backup-every", "interval between scheduled full backups; 0s means 1h, or none with --backup-continuous")
+	f.Var(&s.BackupEvery, "backup-every",
+		"interval between scheduled full backups; 0s means 1h, or none with --backup-continuous")
 	f.IntVar(&s.BackupKeep, "backup-keep", s.BackupKeep, "number of this node's backups to keep")
 	f.StringVar(&s.BackupRecipients, "backup-recipients", s.BackupRecipients, "encrypt scheduled backups for the age public keys in this file")
 	f.StringVar(&s.S3CredentialsFile, "s3-credentials-file", s.S3CredentialsFile, "file with S3 credentials for --backup-dir, in the format of ~/.aws/credentials; changes apply without a restart")

@@ -6,7 +6,8 @@ import (
 )
 
 // A BackupPoint is a moment to which a continuous backup can restore the fleet. It has everything that was acknowledged
-// before Start, and nothing that was sent after End. Both are by the writer's clock, which is within 2 s of the fleet's.
+// before Start, and nothing that was sent after End. Both are by the writer's clock, which is within 2 s of
+// the fleet's.
 type BackupPoint struct {
 	ID string `json:"id"`
 	// Series names the history that the point belongs to. A fleet that was restored begins a series of its own.

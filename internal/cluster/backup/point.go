@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"io"
+	"maps"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -16,6 +17,13 @@ type LinkWriter func(ctx context.Context, w io.Writer, id string, on *Parent) (L
 type Link struct {
 	view.Backup
 	Parent *Parent // for its children
+	// Empty says that the link knows no more than its parent, so the next one costs the same on either.
+	Empty bool
+}
+
+// SameProcesses reports whether two marks have positions in the same journals.
+func (m *Marks) SameProcesses(o *Marks) bool {
+	return maps.EqualFunc(m.Journals, o.Journals, func(a, b Position) bool { return a.Boot == b.Boot })
 }
 
 // Start returns the time before which a backup has everything that was acknowledged.

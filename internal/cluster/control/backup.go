@@ -134,6 +134,8 @@ func (b *backupRun) finish(v backup.Verdict) (backup.Link, error) {
 	link := backup.Link{Backup: backup.Describe(b.head, entries)}
 	if b.link {
 		link.Parent = backup.Child(b.head, entries, b.unlisted)
+		link.Empty = in.job.Sparse && len(in.job.Groups)+len(entries) == 0 &&
+			in.marks.SameProcesses(b.on.Head.Verdict.Marks)
 	}
 	return link, err
 }

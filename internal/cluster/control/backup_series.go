@@ -23,7 +23,7 @@ func (ctl *Backups) SeriesFleet() series.Fleet {
 		History: backup.History{Fleet: ctl.Peers.Gossip.Self().Fleet, Restored: c.Restored()}, Catalog: c.ID(),
 		Setting: c.Settings()[series.SettingKey], Upgraded: ctl.Versions.FleetHas(feature.ContinuousBackups),
 		Active: known && self.State == placement.Active, Holder: !c.Partial(),
-		Unfit: ctl.unfit(c), Rewind: c.Rewind().Number,
+		Unfit: ctl.unfit(c),
 	}
 }
 

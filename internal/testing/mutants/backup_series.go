@@ -29,10 +29,8 @@ var continuousMutants = []Mutant{
 		"newest.Catalog != p.catalog || ", "", "ARecoveredCatalog"),
 	inSeries("writer-overlooks-a-lost-file", "plan.go",
 		"!has || found.Size != f.Size", "has && found.Size != f.Size", "ALostFile"),
-	inSeries("increment-during-a-restore-is-a-point", "upload.go",
-		"return cmp.Or(before.Unfit, after.Unfit)", "return before.Unfit", "AnIncrementDuring"),
-	inSeries("increment-during-a-rewind-is-a-point", "upload.go",
-		" || before.Rewind != after.Rewind", "", "AnIncrementDuring"),
+	inSeries("increment-of-an-unfit-fleet-is-a-point", "upload.go",
+		"return cmp.Or(before.Unfit, after.Unfit)", "return before.Unfit", "AnIncrementIsNoPoint"),
 	inSeries("empty-fleet-begins-a-series", "plan.go",
 		"needsGroups: !p.hasFiles", "needsGroups: false", "NothingIsWritten"),
 	{

@@ -31,7 +31,9 @@ func (d Dir) Write(ctx context.Context, name string, write func(io.Writer) error
 	if err := d.Remove(ctx, name+unfinished); err != nil {
 		return fmt.Errorf("write %s: %v", d.path(name), err)
 	}
-	return backup.WriteNewFile(d.path(name+unfinished), func(w io.Writer) (string, error) { return d.path(name), write(w) })
+	return backup.WriteNewFile(d.path(name+unfinished), func(w io.Writer) (string, error) {
+		return d.path(name), write(w)
+	})
 }
 
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {

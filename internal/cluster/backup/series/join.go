@@ -16,7 +16,9 @@ const (
 
 // Join reads files one after the other, each through decrypt unless that is nil. It opens a file shortly before it is
 // needed. An error is returned when the reading gets to its file.
-func Join(names []string, open func(name string) (io.ReadCloser, error), decrypt func(io.Reader) io.Reader) io.ReadCloser {
+func Join(
+	names []string, open func(name string) (io.ReadCloser, error), decrypt func(io.Reader) io.Reader,
+) io.ReadCloser {
 	return &joined{names: names, open: open, decrypt: decrypt}
 }
 

@@ -29,10 +29,12 @@ func TestJoinOpensFilesShortlyBeforeTheyAreRead(t *testing.T) {
 	var opened, open atomic.Int32
 	join := func() io.ReadCloser {
 		return Join(append(names, "missing", "later"), func(name string) (io.ReadCloser, error) {
-			if opened.Add(1); name == "missing" {
+			opened.Add(1)
+			if name == "missing" {
 				return nil, fs.ErrNotExist
 			}
-			if open.Add(1); name == "3 " {
+			open.Add(1)
+			if name == "3 " {
 				name += large
 			}
 			return countedFile{strings.NewReader(name), &open}, nil
@@ -40,13 +42,15 @@ func TestJoinOpensFilesShortlyBeforeTheyAreRead(t *testing.T) {
 	}
 	r := join()
 	r.Read(make([]byte, 1))
-	if r.Close(); opened.Load() != prefetchFiles || open.Load() != 0 {
+	r.Close()
+	if opened.Load() != prefetchFiles || open.Load() != 0 {
 		t.Errorf("one byte has opened %d files, and left %d open", opened.Load(), open.Load())
 	}
 	r = join()
 	got, err := io.ReadAll(r)
 	want := strings.Replace(strings.Join(names, ""), "3 ", "3 "+large, 1)
-	if r.Close(); string(got) != want || !errors.Is(err, fs.ErrNotExist) || open.Load() != 0 {
+	r.Close()
+	if string(got) != want || !errors.Is(err, fs.ErrNotExist) || open.Load() != 0 {
 		t.Errorf("%d bytes and %v, want %d; %d files are open", len(got), err, len(want), open.Load())
 	}
 }

@@ -79,7 +79,8 @@ func listingOf(text string) *Listing {
 		if id == parent {
 			kind = Mark
 		}
-		files = append(files, File{Series: someSeries, Kind: kind, Start: at, End: at, Order: int64(i + 1), ID: id, Parent: parent})
+		files = append(files, File{Series: someSeries, Kind: kind, Start: at, End: at,
+			Order: int64(i + 1), ID: id, Parent: parent})
 	}
 	return newListing(someSeries, files)
 }
@@ -110,14 +111,17 @@ func TestHazard490_OnlyUnneededFilesExpire(t *testing.T) {
 
 func TestHazard490_AChainThatOthersMayRemoveIsNotContinued(t *testing.T) {
 	files := listingOf("b1@100 p2<b1@95").Files
-	p := &plan{series: someSeries, window: time.Hour, listed: true, chain: newChain(files, new(backup.Parent), files[1].Start)}
-	if task := p.beginIncrement(moment{noon, 1}, func() string { return "p3" }); task != nil || !p.needsBase(moment{noon, 1}) {
+	p := &plan{series: someSeries, window: time.Hour, listed: true}
+	p.chain = newChain(files, new(backup.Parent), files[1].Start)
+	task := p.beginIncrement(moment{noon, 1}, func() string { return "p3" })
+	if task != nil || !p.needsBase(moment{noon, 1}) {
 		t.Errorf("the next increment is %+v", task)
 	}
 }
 
 func FuzzParse(f *testing.F) {
-	point := File{Series: someSeries + "_0123abcd", Start: noon, Order: noon.UnixMilli() + 5, Catalog: 1, ID: someSeries, Parent: "00000000000000bb"}
+	point := File{Series: someSeries + "_0123abcd", Start: noon, Order: noon.UnixMilli() + 5,
+		Catalog: 1, ID: someSeries, Parent: "00000000000000bb"}
 	point = point.asPoint(noon.Add(time.Microsecond))
 	for _, file := range []File{point, point.mark()} {
 		if got, ok := Parse(file.Name()); !ok || got != file || !got.End.After(noon) {
@@ -132,7 +136,8 @@ func FuzzParse(f *testing.F) {
 		parseRecord(a, b).problems(noon, false)
 		for _, l := range Split(map[string]int64{a: 1, b: 2}) {
 			for _, file := range l.Files {
-				if chain, err := l.Chain(file); (file.Name() != a && file.Name() != b) || (err == nil && chain[len(chain)-1].Kind != Base) {
+				chain, err := l.Chain(file)
+				if (file.Name() != a && file.Name() != b) || (err == nil && chain[len(chain)-1].Kind != Base) {
 					t.Errorf("%+v has the chain %+v", file, chain)
 				}
 			}

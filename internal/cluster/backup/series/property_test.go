@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 var seeds = flag.Int("seeds", 8, "number of histories for TestHazard490_SeriesProperties")
@@ -15,10 +17,11 @@ var seeds = flag.Int("seeds", 8, "number of histories for TestHazard490_SeriesPr
 // Nodes write a series through faults of all kinds. No point of the window is ever lost, no node reports a point that
 // is newer than the truth, and the series recovers when the faults end.
 func TestHazard490_SeriesProperties(t *testing.T) {
-	for seed := range uint64(*seeds) {
+	first := (seed.Of(t) - 1) * uint64(*seeds)
+	for number := first; number < first+uint64(*seeds); number++ {
 		synctest.Test(t, func(t *testing.T) {
-			if violated := runHistory(seed); violated != "" {
-				t.Fatalf("seed %d:\n%s", seed, violated)
+			if violated := runHistory(number); violated != "" {
+				t.Fatalf("history %d:\n%s", number, violated)
 			}
 		})
 	}
@@ -40,8 +43,8 @@ func runHistory(seed uint64) string {
 	h.tick = 14 * time.Second
 	// Each history has only some kinds of events, so that those occur often and in combination.
 	possible := slices.DeleteFunc(slices.Clone(faults), func(fault) bool { return r.IntN(2) > 0 })
-	events := slices.DeleteFunc([]func(*rand.Rand){h.restart, h.isolate, h.jump, h.replace, h.recoverCatalog, h.loseFile, h.rest},
-		func(func(*rand.Rand)) bool { return r.IntN(2) > 0 })
+	events := []func(*rand.Rand){h.restart, h.isolate, h.jump, h.replace, h.recoverCatalog, h.loseFile, h.rest}
+	events = slices.DeleteFunc(events, func(func(*rand.Rand)) bool { return r.IntN(2) > 0 })
 	h.startAll()
 	for range 14 {
 		h.watch(time.Duration(r.Int64N(int64(oneOf(r, 5*time.Minute, 30*time.Minute, 3*time.Hour)))))
@@ -211,7 +214,7 @@ func (h *history) checkReport(n *node, newest time.Time) {
 		lost := slices.ContainsFunc(h.nodes, func(n *node) bool { return !n.bucket.lost.IsZero() })
 		switch {
 		case status == nil, lost: // checkRecovered covers lost files
-		case status.Newest != nil && h.links[status.Newest.ID].start.After(newest) && time.Since(h.links[status.Newest.ID].end) > 0:
+		case status.Newest != nil && h.links[status.Newest.ID].start.After(newest):
 			h.violate("node %d reports point %s, but the newest one started at %s", int(n.id), status.Newest.ID, newest)
 		case h.jumped, status.Newest == nil:
 		case status.Age < time.Since(newest):

@@ -82,7 +82,8 @@ func (p *plan) problems(now moment, node, location string) (all []view.Problem) 
 		all = append(all, view.Problem{Kind: kind, Thing: node, Reason: reason, Remedy: remedy})
 	}
 	if p.chain != nil && p.base.failingFor(now) > time.Minute {
-		add("backup_failed", fmt.Sprintf("the continuous backup gets no new base, so a restore reads more and more: %v", p.base.err),
+		add("backup_failed",
+			fmt.Sprintf("the continuous backup gets no new base, so a restore reads more and more: %v", p.base.err),
 			"make sure that node "+node+" can write large files to "+location+"; it retries automatically")
 	}
 	if err := cmp.Or(p.unremoved, p.survey.err); err != nil && p.listed {

@@ -101,7 +101,7 @@ func (w *Writer) write(ctx context.Context, t *task, retrying func(error)) (o ou
 	if err == nil && t.needsGroups && link.Groups+len(link.Missing) == 0 {
 		err = errNoGroups
 	}
-	o = outcome{file: t.file, parent: link.Parent, empty: link.Groups == link.Unchanged}
+	o = outcome{file: t.file, parent: link.Parent, empty: link.Empty}
 	o.file.Size = to.size
 	if err == nil && t.parent != nil {
 		if o.flaw = flawOf(&link, before, w.Fleet()); o.flaw == "" {
@@ -146,8 +146,8 @@ func flawOf(link *backup.Link, before, after Fleet) string {
 		return "the last increment is unconfirmed: " + link.Unconfirmed[0]
 	case !link.IsPoint():
 		return "the last increment is incomplete"
-	case before.Catalog != after.Catalog || before.Rewind != after.Rewind:
-		return "the catalog was recovered or objects were rewound during the last increment"
+	case before.Catalog != after.Catalog:
+		return "the catalog was recovered during the last increment"
 	}
 	return cmp.Or(before.Unfit, after.Unfit)
 }

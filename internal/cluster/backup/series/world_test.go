@@ -36,7 +36,8 @@ const (
 )
 
 var (
-	faults = []fault{writesFail, writesLand, listsFail, opensFail, removalsFail, linksFail, basesFail, linksStall, groupMissing, restoring, catalogDown}
+	faults = []fault{writesFail, writesLand, listsFail, opensFail, removalsFail, linksFail, basesFail,
+		linksStall, groupMissing, restoring, catalogDown}
 
 	errFault = errors.New("a planted fault")
 )
@@ -110,7 +111,8 @@ func (w *world) tell(format string, args ...any) {
 }
 
 func (w *world) violate(format string, args ...any) {
-	if w.tell(format, args...); w.violated == "" {
+	w.tell(format, args...)
+	if w.violated == "" {
 		w.violated = strings.Join(w.story, "\n")
 	}
 }
@@ -195,7 +197,9 @@ func (n *node) swap(_ context.Context, old, next string) (err error) {
 	return err
 }
 
-func (n *node) writeLink(ctx context.Context, to io.Writer, id string, on *backup.Parent) (link backup.Link, err error) {
+func (n *node) writeLink(
+	ctx context.Context, to io.Writer, id string, on *backup.Parent,
+) (link backup.Link, err error) {
 	took, size := time.Second, 20
 	made := &truth{start: time.Now(), catalog: n.see().Catalog}
 	n.do(func() {
@@ -207,7 +211,7 @@ func (n *node) writeLink(ctx context.Context, to io.Writer, id string, on *backu
 		case on == nil:
 			took, size = 5*time.Second, 300
 		case n.idle:
-			link.Unchanged = link.Groups
+			link.Empty = true
 		case n.rand.IntN(5) == 0:
 			size = 300
 		}

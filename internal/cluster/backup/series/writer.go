@@ -27,8 +27,6 @@ type Fleet struct {
 	Active, Holder bool
 	// Unfit says why the fleet's state should not be restored later, for example because half of a restore is in it.
 	Unfit string
-	// Rewind changes with each rewind.
-	Rewind int64
 }
 
 // A Writer backs up the fleet continuously whenever the catalog names its node. Every node has one, to report on the
@@ -263,7 +261,8 @@ func (w *Writer) adopt(t *term, f File) {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrNotBackup):
-		w.Log.Warn("the continuous backup starts a new base, because its newest file cannot be read", "file", f.Name(), "error", err)
+		w.Log.Warn("the continuous backup starts a new base, because its newest file cannot be read",
+			"file", f.Name(), "error", err)
 		err = nil
 	case err != nil:
 		err = storageError{err}

@@ -62,7 +62,8 @@ func TestAnotherNodeTakesOverWithinAMinute(t *testing.T) {
 				time.Sleep(time.Minute)
 				status, _ := w.nodes[1].writer.Status()
 				if bases, age := w.nodes[2].stored(); status.Writer != "n3" || bases != 1 || age > 12*time.Second {
-					t.Errorf("%s, shared %t: the writer is %s, with %d bases and a point of %s", name, shared, status.Writer, bases, age)
+					t.Errorf("%s, shared %t: the writer is %s, with %d bases and a point of %s",
+						name, shared, status.Writer, bases, age)
 				}
 			})
 		}
@@ -145,24 +146,19 @@ func TestHazard490_ALostFileIsNoticedAndReplaced(t *testing.T) {
 	})
 }
 
-func TestHazard490_AnIncrementDuringARestoreOrRewindIsNoPoint(t *testing.T) {
-	for name, change := range map[string]func(*world){
-		"restore": func(w *world) { w.faults[restoring] = true },
-		"rewind":  func(w *world) { w.fleet.Rewind++ },
-	} {
-		inWorld(t, 1, true, func(t *testing.T, w *world) {
-			n := w.nodes[0]
-			n.start()
-			time.Sleep(time.Minute)
-			_, age := n.stored()
-			time.Sleep(w.interval - age%w.interval + 500*time.Millisecond) // into the next increment
-			w.do(func() { change(w) })
-			time.Sleep(2 * time.Second)
-			if _, age := n.stored(); age < w.interval {
-				t.Errorf("%s: the newest point is %s old", name, age)
-			}
-		})
-	}
+func TestHazard490_AnIncrementIsNoPointIfTheFleetBecomesUnfit(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		n := w.nodes[0]
+		n.start()
+		time.Sleep(time.Minute)
+		_, age := n.stored()
+		time.Sleep(w.interval - age%w.interval + 500*time.Millisecond) // into the next increment
+		w.do(func() { w.faults[restoring] = true })
+		time.Sleep(2 * time.Second)
+		if _, age := n.stored(); age < w.interval {
+			t.Errorf("the newest point is %s old", age)
+		}
+	})
 }
 
 func TestHazard490_AJumpOfTheClockRemovesNothing(t *testing.T) {

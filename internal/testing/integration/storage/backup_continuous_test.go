@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup/series"
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
 
@@ -80,6 +81,28 @@ func TestHazard490_AContinuousBackupOutlastsItsWriterAndItsFleet(t *testing.T) {
 		points, err := b.Points(t.Context())
 		if !errors.Is(missing, fs.ErrNotExist) || err != nil || len(points) == 0 || points[0].Series != third.Newest.Series {
 			t.Errorf("without the old base: %v; the points are %v, %v", missing, points, err)
+		}
+	})
+}
+
+func TestTheChainOfAnIdleFleetDoesNotGrow(t *testing.T) {
+	b := fleet.Backups{Dir: t.TempDir(), Continuous: 2 * time.Second}
+	fleettest.Synctest(t, func(t *testing.T) {
+		n := startContinuous(t, b, 3).Node(0)
+		testbed.NoErrors(t, n.AddConsensusGroup(t.Context(), "g", 3, testbed.CounterType))
+		testbed.MustAdd(t, n, "g", 1, 1)
+		var chains [2][]series.File
+		for i := range chains {
+			time.Sleep(30 * time.Second)
+			sizes, err := series.Dir(b.Dir).List(t.Context())
+			testbed.NoErrors(t, err)
+			l := series.Split(sizes)[0]
+			newest, _ := l.At(time.Time{}, nil)
+			chains[i], _ = l.Chain(newest)
+		}
+		before, after := chains[0], chains[1]
+		if len(after) != len(before) || after[0] == before[0] || after[0].Size > 2048 {
+			t.Errorf("the chain was %+v, and is now %+v", before, after)
 		}
 	})
 }
