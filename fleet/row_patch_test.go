@@ -33,7 +33,8 @@ type binderContent struct {
 var (
 	binders     = group.DefineObject("binder", func() *int { return new(int) }).OnDemand(group.OnDemand{})
 	binderPages = group.Table(binders, "pages", func(p scannedPage) int { return p.Number })
-	binderEdit  = group.CommandWithMeta(binders, "edit", func(m group.Meta, edits *int, pages []scannedPage) (_ int, err error) {
+	binderEdit  = group.CommandWithMeta(binders, "edit", func(m group.Meta, edits *int, pages []scannedPage) (int, error) {
+		var err error
 		for _, p := range pages {
 			if len(p.Body) == 0 {
 				_, err = binderPages.In(m).Delete(p.Number)
@@ -241,6 +242,26 @@ func TestHazard491_WithoutTheKeysAnIncrementHasTheWholeState(t *testing.T) {
 		noErrors(t, s.writer.Erase(t.Context())) // the keys of deleted rows must go too
 		s.link(backup.Here, nil)
 		s.patch()
+		s.expectRestore()
+	})
+}
+
+func TestAManualIncrementalBackupHasTheChangedRows(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		s := newBinderEditor(t, fleettest.Start(t, 1, binders).Node(0))
+		var o view.BackupOptions
+		s.files = nil
+		for range 3 {
+			s.edit(s.somePages())
+			var file bytes.Buffer
+			_, err := s.writer.Backup(t.Context(), &file, o)
+			if err != nil || (o.Since != nil && file.Len() > 20*binderBytes*3/2) {
+				t.Fatalf("backup %d has %d bytes: %v", len(s.files), file.Len(), err)
+			}
+			o.Since, s.files = bytes.NewReader(file.Bytes()), slices.Insert(s.files, 0, file.Bytes())
+		}
+		s.atCut = s.model
 		s.expectRestore()
 	})
 }
