@@ -22,10 +22,14 @@ type BackgroundBuild struct {
 	Work     bool // those of the command effects
 	Journals bool // those of the command backfill
 	Exports  bool // likewise, with the consumer
+
+	Continuous ContinuousBuild // that of the command continuous
 }
 
 func (b BackgroundBuild) types() []group.Type {
 	switch {
+	case b.Continuous.Dir != "":
+		return []group.Type{subscribersType, archivesType}
 	case b.Work:
 		return []group.Type{jobsType, feedsType}
 	case b.Exports:
@@ -208,22 +212,29 @@ func (b *backfill) deploy(ctx context.Context) error {
 
 // callsWhile returns the calls a second that succeed until f returns.
 func (b *backfill) callsWhile(ctx context.Context, f func() error) (float64, error) {
-	turned := func() ([]Turns, error) { return askAll[Turns](ctx, b.nodes, "Turned", func(int) any { return true }) }
+	perS, failed, err := b.nodes.countCalls(ctx, "Turned", f)
+	b.Errors += failed
+	return perS, err
+}
+
+// countCalls compares the Turns that a method returns before and after f.
+func (c *children) countCalls(ctx context.Context, method string, f func() error) (perS float64, failed int64, err error) {
+	turned := func() ([]Turns, error) { return askAll[Turns](ctx, c, method, func(int) any { return true }) }
 	before, err := turned()
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	began := time.Now()
 	if err := f(); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	after, err := turned()
 	var calls int64
 	for i := range after {
 		calls += after[i].Calls - before[i].Calls
-		b.Errors += after[i].Errors - before[i].Errors
+		failed += after[i].Errors - before[i].Errors
 	}
-	return float64(calls) / time.Since(began).Seconds(), err
+	return float64(calls) / time.Since(began).Seconds(), failed, err
 }
 
 // awaitExports returns when the consumer has got the item of each object.
@@ -280,7 +291,7 @@ func (c *child) Turn(clients int, _ *bool) error {
 	return nil
 }
 
-// Turns counts the calls of turnstiles that have succeeded, and those that have failed.
+// Turns counts the calls that have succeeded, and those that have failed.
 type Turns struct{ Calls, Errors int64 }
 
 // Turned returns the calls so far.

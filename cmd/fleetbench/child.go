@@ -154,7 +154,7 @@ func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	}
 	c.node, err = activate(c.ctx, cmp.Or(o.Zone, "zone-"+o.Name), o.RTT, fleet.Config{
 		DataDir: o.Dir, Name: o.Name, Join: o.Join, Gossip: o.Gossip, Types: all, MemberMemory: c.limitMemory(o.Memory),
-		Registerer: elections, Admin: admin, Defaults: defaults,
+		Registerer: elections, Admin: admin, Defaults: defaults, Backups: o.Background.Continuous.backups(),
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if err == nil {

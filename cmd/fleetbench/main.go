@@ -25,6 +25,7 @@
 //	fleetbench sql        fleetctl import and fleetctl sql, beside PostgreSQL
 //	fleetbench indexes    writes, lookups, pages and lag with global indexes, and how fast they are built
 //	fleetbench catalog    a fleet with millions of groups: memory, status, restart, repair, backup and restore
+//	fleetbench continuous the age and size of continuous backups, and what calls notice of them
 //	fleetbench postgres   the rates of three PostgreSQL processes on the same machine
 //	fleetbench compare    two commits on a short set of loads
 //	fleetbench report     runs the commands of docs/reference/performance.md, and writes their figures into it
@@ -75,7 +76,7 @@ func newRoot() *cobra.Command {
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
 		newCompareCommand(), newSQLCommand(), newIndexesCommand(), newRestartsCommand(), newCatalogCommand(),
-		newExposureCommand(), newEffectsCommand(), newBackfillCommand(),
+		newExposureCommand(), newEffectsCommand(), newBackfillCommand(), newContinuousCommand(),
 	)
 	return root
 }
