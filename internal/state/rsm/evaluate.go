@@ -3,6 +3,7 @@ package rsm
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -35,11 +36,23 @@ func (s *State) Evaluate(now int64, items []protocol.Item, allRuns bool) (*trial
 
 // EvaluateAs is Evaluate for the leader of a group with other members.
 func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, allRuns bool) (*trial.Evaluation, error) {
+	done, err := s.evaluate(l, now, items, allRuns, true)
+	if err == errOwesCut {
+		return s.evaluate(l, now, items, allRuns, false)
+	}
+	return done, err
+}
+
+var errOwesCut = errors.New("the entry claims keys, so the state must be saved for a backup first")
+
+// evaluate takes hopeful for backupcut.Stage.
+func (s *State) evaluate(l trial.Leader, now int64, items []protocol.Item, allRuns, hopeful bool) (*trial.Evaluation, error) {
 	data, err := s.objectData()
 	if err != nil {
 		return nil, err
 	}
 	e := s.newEvaluator(l, now, items, allRuns)
+	e.backups.Hopeful = hopeful
 	e.open(data)
 	defer e.close()
 
@@ -61,6 +74,9 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 		return nil, err
 	}
 	done := e.Evaluation
+	if hopeful && done.Claims != nil && e.backups.Owes() {
+		return nil, errOwesCut
+	}
 	if done.Claims != nil && len(done.Claims.Relied) > 0 {
 		s.openNotes().early = &trial.Early{
 			Index: s.Index + 1, Changes: bytes.Clone(e.ChangedRows(trial.Mark{})), Ends: e.Ended(),

@@ -59,7 +59,7 @@ var operatorIndexMutants = append(inOperatorCheck([]Mutant{
 	},
 	{
 		Name: "backup-reads-a-key-in-two-owners", File: "internal/state/rsm/backupcut/stage.go",
-		Old: "if s.Eager && s.Newest%2 == 1", New: "if false && s.Newest%2 == 1",
+		Old: "return s.Eager && s.Newest%2 == 1", New: "return false && s.Newest%2 == 1",
 		CaughtBy: "TestABackupHasNoKeyTwiceWhileKeysMove",
 	},
 	{

@@ -12,8 +12,10 @@ type Stage struct {
 	Cut    *Cut
 	Newest uint64 // the number that the leader's node knows
 	Entry  Entry
-	// Eager saves the state before any item, because plain commands of the object depend on other groups too.
+	// Eager saves the state before any item, because plain commands of the object may depend on other groups too.
 	Eager bool
+	// Hopeful suspends Eager. Few commands claim a key, and an entry that does is evaluated again, see Owes.
+	Hopeful bool
 }
 
 // An Entry is the one that is being evaluated.
@@ -34,6 +36,9 @@ func (s *Stage) Admits(it *protocol.Item, _ lifecycle.Action) bool {
 // Precedes reports whether the cut must move before the first of the items. Other stages then leave the entry empty for it.
 func (s *Stage) Precedes(items []protocol.Item) bool { return len(items) > 0 && s.next(&items[0]) != 0 }
 
+// Owes reports whether the state must be saved before an entry that depends on other groups.
+func (s *Stage) Owes() bool { return s.Eager && s.Newest%2 == 1 && s.Newest > s.Cut.Number() }
+
 // next returns the number to which the cut must move before an item, or 0. Saved rows cost more with each change, so any item gives them up.
 func (s *Stage) next(it *protocol.Item) uint64 {
 	if it.Kind == protocol.ItemRequest && cutOf(it) > s.Cut.Number() {
@@ -41,7 +46,7 @@ func (s *Stage) next(it *protocol.Item) uint64 {
 			return terms.Cut
 		}
 	}
-	if s.Eager && s.Newest%2 == 1 && s.Newest > s.Cut.Number() {
+	if !s.Hopeful && s.Owes() {
 		return s.Newest
 	}
 	if s.Cut.KeepsRowsForBackup() && s.Newest > s.Cut.Number() && s.Entry.Empty() {
