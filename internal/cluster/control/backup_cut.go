@@ -128,7 +128,11 @@ func (s *states) atCut(number uint64) backup.Source {
 		}
 		id, lost := g.ID, false
 		err := s.read(ctx, g, func(present io.Reader) error {
-			state, saved, newest, err := backupcut.AtCut(&pacedState{ctx: ctx, ctl: s.States, state: present}, number)
+			paced := &pacedState{ctx: ctx, ctl: s.States, state: present}
+			if _, isSmall := present.(smallBody); isSmall {
+				return use(paced)
+			}
+			state, saved, newest, err := backupcut.AtCut(paced, number)
 			if s.Clock.RaiseCut(newest); err != nil {
 				lost = lost || errors.Is(err, backupcut.ErrCutOvertaken)
 				return err

@@ -115,7 +115,7 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 		}
 		if small := s.readSmall(ctx, node, wantedState{Group: record.ID, Least: last}); len(small.Body) > 0 {
 			g.Index = small.Index
-			return use(bytes.NewReader(small.Body))
+			return use(smallBody{bytes.NewReader(small.Body)})
 		}
 	}
 	if fromMembers(complete, readRequest{}, last) {

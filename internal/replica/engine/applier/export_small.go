@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 )
 
@@ -21,30 +22,56 @@ func (sn *Snapshots) EncodeObject(ctx context.Context, cut uint64, limit int64) 
 	if err := sn.a.Busy(); err != nil {
 		return SmallState{}, err
 	}
+	if s, done, err := sn.encodeIdle(cut, limit); done {
+		return s, err
+	}
 	return Between(ctx, sn.a, func(*Worker) (SmallState, error) {
-		s := &sn.a.state
-		if err := sn.exportable(); err != nil || !sn.isSmallObject(limit) {
-			return SmallState{}, err
-		}
-		switch {
-		case s.Cut.Serves(cut):
-			var b bytes.Buffer
-			err := s.Cut.WriteSaved(&b)
-			return SmallState{Index: s.Index, Saved: true, Body: b.Bytes()}, err
-		case s.Cut.Number() >= cut:
-			return SmallState{}, nil
-		}
-		earlier := s.Cut
-		defer func() { s.Cut = earlier }()
-		s.Cut = nil // no query runs meanwhile
-		write, _, err := sn.capture()
-		if err != nil {
-			return SmallState{}, err
-		}
-		b := bytes.NewBuffer(s.Head())
-		_, err = sn.encode(sn.a.guard.slot, true, b, func(w *snapshotWriter) error { return write(w) })
-		return SmallState{Index: s.Index, Body: b.Bytes()}, err
+		sn.a.guard.slot.Set(watchdog.Snapshot, nil, 0)
+		defer sn.a.guard.slot.Wait()
+		return sn.encodeObject(cut, limit)
 	})
+}
+
+// encodeIdle saves the trip to the apply worker if that has nothing to do, and no code of the program is needed.
+func (sn *Snapshots) encodeIdle(cut uint64, limit int64) (_ SmallState, done bool, _ error) {
+	a := sn.a
+	if !a.machineMu.TryLock() {
+		return SmallState{}, false, nil
+	}
+	defer a.machineMu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.scheduled || a.stopped || len(a.queue) > 0 || !a.state.IsObject() || len(a.state.Object.Data()) == 0 {
+		return SmallState{}, false, nil
+	}
+	s, err := sn.encodeObject(cut, limit)
+	return s, true, err
+}
+
+// encodeObject needs the state for itself.
+func (sn *Snapshots) encodeObject(cut uint64, limit int64) (SmallState, error) {
+	s := &sn.a.state
+	if err := sn.exportable(); err != nil || !sn.isSmallObject(limit) {
+		return SmallState{}, err
+	}
+	switch {
+	case s.Cut.Serves(cut):
+		var b bytes.Buffer
+		err := s.Cut.WriteSaved(&b)
+		return SmallState{Index: s.Index, Saved: true, Body: b.Bytes()}, err
+	case s.Cut.Number() >= cut:
+		return SmallState{}, nil
+	}
+	earlier := s.Cut
+	defer func() { s.Cut = earlier }()
+	s.Cut = nil
+	write, _, err := capture(s, sn.a.ReadableRules())
+	if err != nil {
+		return SmallState{}, err
+	}
+	b := bytes.NewBuffer(s.Head())
+	err = safely("written", func() error { return write(b) })
+	return SmallState{Index: s.Index, Body: b.Bytes()}, err
 }
 
 func (sn *Snapshots) isSmallObject(limit int64) bool {
