@@ -49,7 +49,8 @@ func linkOn(t *testing.T, n *fleet.Node, on *generation) *generation {
 	return &generation{link.Backup, slices.Concat(file.Bytes(), on.files), file.Len(), link.Parent}
 }
 
-// backUpSince writes a manual backup, which is a full one if on is nil. With all, the node also sees the ancestors of on.
+// backUpSince writes a manual backup, which is a full one if on is nil. With all, the node also sees the ancestors of
+// on.
 func backUpSince(t *testing.T, n *fleet.Node, on *generation, all bool) *generation {
 	t.Helper()
 	var o view.BackupOptions
@@ -78,15 +79,16 @@ func (g *generation) written(t *testing.T) (names []string) {
 	return names
 }
 
-// stateDigest leaves out what was saved for an earlier cut, which only some replicas send along. That includes the rows,
-// but the last byte is the balance of a register, and so their sum.
+// stateDigest leaves out what was saved for an earlier cut, which only some replicas send along. That includes the
+// rows, but the last byte is the balance of a register, and so their sum.
 func stateDigest(t *testing.T, state io.Reader) string {
 	fixed, sections, err := snaphead.ReadHead(state)
 	noErrors(t, err)
 	sections[snaphead.SectionCut] = nil
 	rest, err := io.ReadAll(state)
 	noErrors(t, err)
-	return fmt.Sprint(fixed.Index, fixed.Time, fixed.Sealed, crc32.ChecksumIEEE(slices.Concat(sections[:]...)), rest[len(rest)-1])
+	sum := crc32.ChecksumIEEE(slices.Concat(sections[:]...))
+	return fmt.Sprint(fixed.Index, fixed.Time, fixed.Sealed, sum, rest[len(rest)-1])
 }
 
 // content returns all that a restore would get.
@@ -97,7 +99,8 @@ func (g *generation) content(t *testing.T) map[string]string {
 	all := make(map[string]string)
 	add := func(g backup.Group, state any) {
 		key := fmt.Sprint(g.Name, " ", g.ID)
-		all[key] += fmt.Sprintf("%v %v %v %v %v %x %v;", g.Type, g.Replicas, g.Index, g.Kept, g.EffectsPaused, g.Config, state)
+		all[key] += fmt.Sprintf("%v %v %v %v %v %x %v;",
+			g.Type, g.Replicas, g.Index, g.Kept, g.EffectsPaused, g.Config, state)
 	}
 	for g, err := chain.Next(); err != io.EOF; g, err = chain.Next() {
 		noErrors(t, err)
@@ -162,7 +165,7 @@ func (h *history) change() (string, func(context.Context) error) {
 	h.rows++
 	row, names := registerRow{h.rows, 1}, slices.Values([]string{box, h.box()})
 	only := func(_ int, err error) error { return err }
-	switch h.IntN(18) {
+	switch h.IntN(19) {
 	case 0, 1, 2:
 		return "book on " + a, func(ctx context.Context) error { return only(registerBook.Call(ctx, n, a, row)) }
 	case 3, 4:
@@ -172,7 +175,9 @@ func (h *history) change() (string, func(context.Context) error) {
 	case 5:
 		return "end " + a, func(ctx context.Context) error { return only(registerClose.Call(ctx, n, a)) }
 	case 6, 7, 8:
-		return "add unused " + box, func(ctx context.Context) error { return only(n.AddConsensusGroups(ctx, names, replicas, boxes)) }
+		return "add unused " + box, func(ctx context.Context) error {
+			return only(n.AddConsensusGroups(ctx, names, replicas, boxes))
+		}
 	case 9, 10, 11:
 		return "use " + box, func(ctx context.Context) error { return only(boxAdd.Call(ctx, n, box, 1)) }
 	case 12:
@@ -180,10 +185,19 @@ func (h *history) change() (string, func(context.Context) error) {
 	case 13:
 		return "archive " + box, func(ctx context.Context) error { return n.RemoveConsensusGroup(ctx, box, fleet.Keep()) }
 	case 14:
-		return "unarchive " + box, func(ctx context.Context) error { return n.AddConsensusGroup(ctx, box, 0, boxes, fleet.Restore()) }
+		return "unarchive " + box, func(ctx context.Context) error {
+			return n.AddConsensusGroup(ctx, box, 0, boxes, fleet.Restore())
+		}
 	case 15:
 		return "drop the archive " + box, func(ctx context.Context) error { return n.DropArchive(ctx, box) }
 	case 16:
+		from := h.generations[len(h.generations)-1].files
+		o := view.RestoreOptions{Selection: view.Selection{Names: []string{a}}, As: "copy" + a}
+		return "copy " + a, func(ctx context.Context) error {
+			_, err := n.Restore(ctx, bytes.NewReader(from), o)
+			return err
+		}
+	case 17:
 		return "move " + a, func(ctx context.Context) error { return n.SetReplicas(ctx, a, 1+replicas) }
 	}
 	return "move " + box, func(ctx context.Context) error { return n.SetReplicas(ctx, box, replicas) }
@@ -212,8 +226,8 @@ func (h *history) backUp() *generation {
 	return g
 }
 
-// check compares an increment with a full backup. The fleet may still be moving or removing a group between the two, so it
-// gets a few more increments to come to rest. They would not make up for a change that an earlier one has missed.
+// check compares an increment with a full backup. The fleet may still be moving or removing a group between the two, so
+// it gets a few more increments to come to rest. They would not make up for a change that an earlier one has missed.
 func (h *history) check() {
 	time.Sleep(time.Second)
 	g := h.backUp()

@@ -45,8 +45,11 @@ func readEarlier(in *storage, path string, encrypts bool) (*earlier, error) {
 	return &earlier{parent, in, path}, nil
 }
 
-// backUp asks a node for a backup. The node gets the whole list of the earlier one only if it does not know what has changed.
-func (e *earlier) backUp(ctx context.Context, c *httpapi.Client, selected view.Selection, use func(io.Reader) error) error {
+// backUp asks a node for a backup. The node gets the whole list of the earlier one only if it does not know what has
+// changed.
+func (e *earlier) backUp(
+	ctx context.Context, c *httpapi.Client, selected view.Selection, use func(io.Reader) error,
+) error {
 	if e == nil {
 		return c.Backup(ctx, selected, nil, use)
 	}
@@ -79,8 +82,11 @@ func (e *earlier) describe(head backup.Head, entries []backup.Entry) view.Backup
 	return e.Describe(head, entries)
 }
 
-// listChain completes the list of a sparse backup from the files that it is based on. After an error it returns the given list.
-func (s *storage) listChain(path string, head backup.Head, entries []backup.Entry) (backup.Head, []backup.Entry, error) {
+// listChain completes the list of a sparse backup from the files that it is based on. After an error it returns the
+// given list.
+func (s *storage) listChain(
+	path string, head backup.Head, entries []backup.Entry,
+) (backup.Head, []backup.Entry, error) {
 	files, err := s.ancestors(path)
 	if err != nil {
 		return head, entries, err

@@ -29,6 +29,10 @@ type BackupOptions struct {
 	Selection
 	// Since is an earlier backup. The states of groups that have not changed since are left out, and so are the unchanged parts
 	// of large states. The new backup is then worth nothing without the earlier one, which may be encrypted.
+	//
+	// If the earlier backup is incremental too, the backups that it is based on may follow it, the newest first.
+	// Without them, [Backup.Bytes] is an estimate, and a group is written in full if most of its replicas have
+	// restarted.
 	Since io.Reader
 }
 
@@ -70,7 +74,7 @@ type Backup struct {
 	// Groups counts all groups that it has, with the unchanged ones.
 	Groups    int   `json:"groups"`
 	Unchanged int   `json:"unchanged"`
-	Bytes     int64 `json:"bytes"` // of all states
+	Bytes     int64 `json:"bytes"` // of all states; an estimate if the base is itself incremental
 	// Missing are the groups whose state could not be read.
 	Missing []MissingGroup `json:"missing"`
 	// Unconfirmed has the reasons why the backup may hold only a part of a message or transaction. It can be restored anyway.

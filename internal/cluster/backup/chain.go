@@ -153,11 +153,13 @@ func (c *Chain) nextFile() error {
 	}
 	switch {
 	case errors.Is(err, ErrNotBackup):
-		return fmt.Errorf("%s groups had not changed since backup %s of %s: %w", lacking, from.Base.ID, from.Base.Created.Format(TimeFormat), ErrNoBase)
+		return fmt.Errorf("%s groups had not changed since backup %s of %s: %w",
+			lacking, from.Base.ID, from.Base.Created.Format(TimeFormat), ErrNoBase)
 	case err != nil:
 		return err
 	case next.Head.ID != from.Base.ID:
-		return fmt.Errorf("%s groups had not changed since backup %s of %s, and backup %s was given: %w", lacking, from.Base.ID, from.Base.Created.Format(TimeFormat), next.Head.ID, ErrNoBase)
+		return fmt.Errorf("%s groups had not changed since backup %s of %s, and backup %s was given: %w",
+			lacking, from.Base.ID, from.Base.Created.Format(TimeFormat), next.Head.ID, ErrNoBase)
 	}
 	c.present = next
 	return nil
@@ -169,6 +171,6 @@ const TimeFormat = "2006-01-02 15:04:05 MST"
 // Read reads the state of the present group, like Reader.Read.
 func (c *Chain) Read(p []byte) (int, error) { return c.state.Read(p) }
 
-// Entries returns the list of all groups of the newest backup, also those that a sparse one leaves out, and whether it is
-// complete. It is after Next has returned io.EOF.
+// Entries returns the list of all groups of the newest backup, also those that a sparse one leaves out, and whether it
+// is complete. It is after Next has returned io.EOF.
 func (c *Chain) Entries() (all []Entry, complete bool) { return c.list.all(), c.list.complete }

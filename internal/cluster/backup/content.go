@@ -79,7 +79,8 @@ type Head struct {
 	Encrypted bool `json:"-"`
 	// Sparse follows from the format. It says that the list may leave out groups that have not changed, see ListsAll.
 	Sparse bool `json:"-"`
-	// Fuzzy follows from the format. It marks a base that was made without a cut, and can be restored only with an increment.
+	// Fuzzy follows from the format. It marks a base that was made without a cut, and can be restored only with an
+	// increment.
 	Fuzzy bool `json:"-"`
 }
 
@@ -146,7 +147,8 @@ type Marks struct {
 	// Catalog and Index identify the state of the catalog. A recovered catalog has another GroupID.
 	Catalog ident.GroupID `json:"catalog"`
 	Index   uint64        `json:"index"`
-	// Pauses is a hash of the records that pause effects. They decide Group.EffectsPaused, but are no part of a group's record.
+	// Pauses is a hash of the records that pause effects. They decide Group.EffectsPaused, but are no part of a group's
+	// record.
 	Pauses string `json:"pauses,omitempty"`
 }
 

@@ -35,8 +35,8 @@ type Source func(ctx context.Context, g *Group, use func(state io.Reader) error)
 // A Job says which states a backup writes.
 type Job struct {
 	// Groups are those that may have changed. Index is 0, or the last index of a log that has not gone back in time since
-	// the base. If the group was at the same index there, its state is not read, and the backup refers to the base. It does
-	// so too if the state is read and equal. Kept states must be the first, and are always written.
+	// the base. If the group was at the same index there, its state is not read, and the backup refers to the base. It
+	// does so too if the state is read and equal. Kept states must be the first, and are always written.
 	Groups []Group
 	// Base has what is known of the list of the base. It may lack any group, which is then written in full.
 	Base []Entry
@@ -55,8 +55,9 @@ func Create(ctx context.Context, x *scheduler.Scope, w *Writer, groups []Group, 
 	return err
 }
 
-// Run writes the states. A group whose state cannot be read is listed as missing. The error is that of ctx or of the writer.
-// For a link, it returns the entries of the unchanged large states, which the next backup needs and the list lacks.
+// Run writes the states. A group whose state cannot be read is listed as missing. The error is that of ctx or of the
+// writer. For a link, it returns the entries of the unchanged large states, which the next backup needs and the list
+// lacks.
 func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted []Entry, _ error) {
 	known := make(map[ident.GroupID]Entry, len(j.Base))
 	for _, e := range j.Base {

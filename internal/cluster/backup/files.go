@@ -76,7 +76,8 @@ func ReadHead(in Storage, path string) (Head, error) {
 	return r.Head, nil
 }
 
-// finder looks for backups, first in the given files, then in their folders. It reads each head and each folder only once.
+// finder looks for backups, first in the given files, then in their folders. It reads each head and each folder only
+// once.
 type finder struct {
 	in       Storage
 	heads    map[string]Head   // by path

@@ -7,8 +7,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
-// mergedList makes one list of those of a sparse backup and its ancestors. The newest file that mentions a group decides.
-// The zero value has seen no file.
+// mergedList makes one list of those of a sparse backup and its ancestors. The newest file that mentions a group
+// decides. The zero value has seen no file.
 type mergedList struct {
 	entries  []Entry
 	files    int

@@ -55,8 +55,8 @@ func (p *Parent) Describe(child Head, entries []Entry) view.Backup {
 	return Describe(child, list.entries)
 }
 
-// Excerpt returns what an increment needs while the changes are known: the groups that it must read, and the large states.
-// A backup without marks has no excerpt, and is returned itself.
+// Excerpt returns what an increment needs while the changes are known: the groups that it must read, and the large
+// states. A backup without marks has no excerpt, and is returned itself.
 func (p *Parent) Excerpt() *Parent {
 	if p.Head.Verdict.Marks == nil {
 		return p
@@ -83,8 +83,8 @@ func (p *Parent) Unsettled() (groups []ident.GroupID) {
 	return groups
 }
 
-// ErrNeedsList is returned instead of a backup that is based on what WriteExcerpt has written, if it would be larger than
-// with the whole list. Clients recognize it by its text.
+// ErrNeedsList is returned instead of a backup that is based on what WriteExcerpt has written, if it would be larger
+// than with the whole list. Clients recognize it by its text.
 var ErrNeedsList = errors.New("the changes since the earlier backup are not known, so its whole list is needed")
 
 // WriteExcerpt is like WriteList for the parent's Excerpt. The parent must have marks.
@@ -136,8 +136,8 @@ func Child(head Head, list, unlisted []Entry) *Parent {
 	return (&Parent{Head: head, Entries: slices.Concat(list, unlisted)}).Excerpt()
 }
 
-// FindProgram reads a backup and its ancestors, the newest first, until one has the program of the newest. It returns nil
-// if there is none.
+// FindProgram reads a backup and its ancestors, the newest first, until one has the program of the newest. It returns
+// nil if there is none.
 func FindProgram(from io.Reader) (*Program, error) {
 	in := bufio.NewReaderSize(from, 64<<10)
 	for {

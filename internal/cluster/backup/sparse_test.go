@@ -3,6 +3,7 @@ package backup_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -77,19 +78,21 @@ func (c *chain) has(want ...string) {
 			got = append(got, e.Group.Unused...)
 		}
 	}
-	if listed := backup.Describe(backup.Head{}, entries).Groups; !slices.Equal(got, want) || !complete || listed != len(want) {
+	listed := backup.Describe(backup.Head{}, entries).Groups
+	if !slices.Equal(got, want) || !complete || listed != len(want) {
 		c.t.Fatalf("the chain has %v and lists %d (complete: %v), want %v", got, listed, complete, want)
 	}
 }
 
-func TestEachGroupComesFromTheNewestFileThatMentionsIt(t *testing.T) {
+func TestHazard489_EachGroupComesFromTheNewestFileThatMentionsIt(t *testing.T) {
 	c := &chain{t: t, states: map[ident.GroupID]string{2: "a", 3: "b", 4: "u", 5: "b again"}}
 	c.add(backup.Job{Groups: []backup.Group{groupAt("a", 2, 1)}}, names(backup.Unused, "u", "v", "w"))
 	c.add(changed(groupAt("b", 3, 1))).has("b3", "a2", "u", "v", "w")
 	c.states[2] = "newer"
 	c.add(changed(groupAt("a", 2, 2))).has("a2", "b3", "u", "v", "w")
 	c.add(changed(groupAt("u", 4, 1)), names(backup.Hidden, "u", "w")).has("u4", "a2", "b3", "v")
-	c.add(backup.Job{Sparse: true, Removed: []ident.GroupID{4, 99}}, names(backup.Unused, "v", "w")).has("a2", "b3", "v", "w")
+	c.add(backup.Job{Sparse: true, Removed: []ident.GroupID{4, 99}}, names(backup.Unused, "v", "w"))
+	c.has("a2", "b3", "v", "w")
 
 	c.read = func(_ context.Context, g *backup.Group, use func(io.Reader) error) error {
 		if g.Name == "a" {
@@ -109,11 +112,13 @@ func TestLinksPatchLargeStatesAndRepeatNoSums(t *testing.T) {
 	c.add(backup.Job{Groups: []backup.Group{groupAt("a", 2, 1)}})
 	for i := range uint64(3) {
 		c.states[2] += "more"
-		if c.add(changed(groupAt("a", 2, 2+i))).has("a2"); len(c.files[0]) > 300<<10 {
+		c.add(changed(groupAt("a", 2, 2+i))).has("a2")
+		if len(c.files[0]) > 300<<10 {
 			t.Errorf("a patch has %d bytes", len(c.files[0]))
 		}
 		for _, job := range []backup.Job{changed(groupAt("a", 2, 2+i)), changed()} {
-			if c.add(job).has("a2"); len(c.files[0]) > 800 {
+			c.add(job).has("a2")
+			if len(c.files[0]) > 800 {
 				t.Errorf("a link without changes has %d bytes", len(c.files[0]))
 			}
 		}
@@ -131,12 +136,13 @@ func TestAChainOfAThousandFiles(t *testing.T) {
 	if got, r, err := restore(t, false, c.files...); err != nil || !maps.Equal(got, want) || r.Unlisted {
 		t.Errorf("%d groups are restored: %+v, %v", len(got), r, err)
 	}
-	if p := must(backup.ReadParent(bytes.NewReader(slices.Concat(c.files...)))); len(p.Entries) != 300 || !p.Head.ListsAll() {
+	p := must(backup.ReadParent(bytes.NewReader(slices.Concat(c.files...))))
+	if len(p.Entries) != 300 || !p.Head.ListsAll() {
 		t.Errorf("the lists have %d groups", len(p.Entries))
 	}
 }
 
-func TestAPartOfAChainIsNoBackup(t *testing.T) {
+func TestHazard489_APartOfAChainIsNoBackup(t *testing.T) {
 	c := &chain{t: t, states: map[ident.GroupID]string{2: "a"}}
 	c.add(backup.Job{Groups: []backup.Group{groupAt("a", 2, 1)}}).add(changed()).add(changed())
 	if _, err := backup.NewChain(bytes.NewReader(c.files[2])); !errors.Is(err, backup.ErrFuzzy) {
@@ -168,7 +174,8 @@ func TestEarlierReleasesRefuseLinksAndTheirEnvelopes(t *testing.T) {
 		if err := backup.Encrypt(&sealed, same, func(w io.Writer) error { _, err := w.Write(file); return err }); err != nil {
 			t.Fatal(err)
 		}
-		if !bytes.Contains(file, fmt.Append(nil, "format 000", 4+i)) || !bytes.Contains(sealed.Bytes(), fmt.Append(nil, "format 000", 6+i)) {
+		if !bytes.Contains(file, fmt.Append(nil, "format 000", 4+i)) ||
+			!bytes.Contains(sealed.Bytes(), fmt.Append(nil, "format 000", 6+i)) {
 			t.Errorf("the first lines are %.30q and %.30q", file, sealed.Bytes())
 		}
 		h := must(backup.ReadParent(bytes.NewReader(sealed.Bytes()))).Head
@@ -179,4 +186,31 @@ func TestEarlierReleasesRefuseLinksAndTheirEnvelopes(t *testing.T) {
 			t.Error("the decrypted file differs")
 		}
 	}
+}
+
+// FuzzSparseLists reads a chain with any lists. It must come to an end, and restore no group twice.
+func FuzzSparseLists(f *testing.F) {
+	f.Add(`[{"group_id":"0000000000000002","place":"base","index":1},{"place":"hidden","unused":["u"]}]`,
+		`[{"group_id":"0000000000000003","place":"removed"},{"place":"unused","unused":["u","v"]}]`)
+	f.Fuzz(func(t *testing.T, newer, older string) {
+		c := &chain{t: t, states: map[ident.GroupID]string{2: "a", 3: "b"}}
+		c.add(backup.Job{Groups: []backup.Group{groupAt("a", 2, 1), groupAt("b", 3, 1)}}, names(backup.Unused, "u"))
+		for _, text := range []string{older, newer} {
+			var list []backup.Entry
+			if json.Unmarshal([]byte(text), &list) != nil || len(text) > 1<<16 {
+				return
+			}
+			c.add(changed(), list...)
+		}
+		all := slices.Concat(c.files...)
+		must(backup.ReadParent(bytes.NewReader(all))).Excerpt()
+		from, seen := must(backup.NewChain(bytes.NewReader(all))), make(map[ident.GroupID]bool)
+		for g, err := from.Next(); err != io.EOF; g, err = from.Next() {
+			if err == nil && seen[g.ID] {
+				t.Fatalf("%+v comes twice", g)
+			} else if err == nil {
+				seen[g.ID] = true
+			}
+		}
+	})
 }

@@ -109,7 +109,8 @@ func (ctl *Backups) write(ctx context.Context, b *backupRun) (backup.Link, error
 		ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + b.id + ": " + why})
 	}
 	if b.turn.short {
-		v.Unconfirmed = append(v.Unconfirmed, ctl.halfDone(ctx, b.inventory.table, before)...)
+		ctl.Router.CatchUpBriefly(ctx)
+		v.Unconfirmed = append(v.Unconfirmed, halfDone(b.inventory.restores, before, ctl.lastRewind())...)
 	}
 	v.Checked, v.Ended = true, ctl.Clock.Now().UTC()
 	return b.finish(v)
@@ -147,17 +148,17 @@ func (ctl *Backups) lastRewind() (r catalog.Rewind) {
 	return r
 }
 
-// halfDone returns the reasons why an increment is no point although its cut may be sound. A restore of it would have only
-// a part of an operator's change, and nothing would complete that. before is the last rewind when the increment began.
-func (ctl *Backups) halfDone(ctx context.Context, c *router.Complete, before catalog.Rewind) (reasons []string) {
-	for _, r := range c.Restores().Incomplete() {
+// halfDone returns the reasons why an increment is no point although its cut may be sound. A restore of it would have
+// only a part of an operator's change, and nothing would complete that. before and after are the last rewind at its two
+// ends.
+func halfDone(restores catalog.Restores, before, after catalog.Rewind) (reasons []string) {
+	for _, r := range restores.Incomplete() {
 		reasons = append(reasons, "the restore of some groups from backup "+r.BackupID()+" was not complete")
 	}
-	ctl.Router.CatchUpBriefly(ctx)
-	if before.Stage != catalog.RewindOver || ctl.lastRewind().Number != before.Number {
+	if before.Stage != catalog.RewindOver || after.Number != before.Number {
 		reasons = append(reasons, "a rewind was running")
 	}
-	return slices.Compact(reasons)
+	return slices.Compact(slices.Sorted(slices.Values(reasons)))
 }
 
 // attemptBackups waits for its turn, and repeats a disturbed backup while it can. The result is disturbed only if the caller should repeat it.

@@ -20,13 +20,14 @@ import (
 
 // An inventory says what one attempt of a backup reads and lists: all groups, or those that may have changed.
 type inventory struct {
-	table  *router.Complete
-	job    backup.Job     // without a source
-	names  []backup.Entry // of unused groups, and hidden ones
-	counts map[string]int // all groups, by type
-	unused map[string]int // those that nobody has used
-	ends   logEnds
-	marks  *backup.Marks // nil if the next backup cannot ask for changes
+	table    *router.Complete
+	job      backup.Job       // without a source
+	names    []backup.Entry   // of unused groups, and hidden ones
+	counts   map[string]int   // all groups, by type
+	unused   map[string]int   // those that nobody has used
+	restores catalog.Restores // that were recorded just before or after the groups were listed
+	ends     logEnds
+	marks    *backup.Marks // nil if the next backup cannot ask for changes
 }
 
 // takeInventory asks the nodes and the catalog. A backup with a cut must have begun it.
@@ -78,6 +79,7 @@ func (ctl *Backups) takeInventory(ctx context.Context, b *backupRun, nodes []ide
 	if err := refuseWhileRestored(c); err != nil { // one may have begun meanwhile
 		return nil, err
 	}
+	in.restores = slices.Concat(restores, c.Restores())
 	if in.job.Sparse {
 		in.ends = ctl.logEndsOf(ctx, j, in.job.Groups)
 	} else {
@@ -169,8 +171,9 @@ func (u *unusedRecords) add(one catalog.Listed) {
 	in.names[at].AddUnused(one.Name)
 }
 
-// setIndexes lets the backup skip the groups that are at the same index as in the parent. A data directory can go back in
-// time between two processes, and then an index can stand for another state. So most members must have run since then.
+// setIndexes lets the backup skip the groups that are at the same index as in the parent. A data directory can go back
+// in time between two processes, and then an index can stand for another state. So most members must have run since
+// then.
 func (in *inventory) setIndexes(parent *backup.Head) {
 	steady := in.ends.of(parent.Boots())
 	for i := range in.job.Groups {

@@ -86,7 +86,9 @@ type journals struct {
 }
 
 // takePositions asks the journals of some nodes. parent is nil unless the changes are needed.
-func takePositions(nodes []ident.NodeID, parent *backup.Marks, ask func([]ident.NodeID, *backup.Marks) *journals) *journals {
+func takePositions(
+	nodes []ident.NodeID, parent *backup.Marks, ask func([]ident.NodeID, *backup.Marks) *journals,
+) *journals {
 	j := ask(nodes, parent)
 	if parent == nil || len(j.steady) == len(j.positions) {
 		return j
@@ -154,14 +156,17 @@ func (ctl *Backups) logEndsOf(ctx context.Context, j *journals, groups []backup.
 	for i := range groups {
 		r.Ends[i] = groups[i].ID
 	}
-	rpc.AskAll(ctx, ctl.Client, j.nodes(), rpc.EncodeRequest(rpc.OpForward, Request{Journal: r}), rpc.ServeTimeout, ends.take)
+	request := rpc.EncodeRequest(rpc.OpForward, Request{Journal: r})
+	rpc.AskAll(ctx, ctl.Client, j.nodes(), request, rpc.ServeTimeout, ends.take)
 	return ends
 }
 
 // confirmed returns the positions of the processes that have told their log ends too.
 func (j *journals) confirmed(ends logEnds) map[ident.NodeID]backup.Position {
 	positions := maps.Clone(j.positions)
-	maps.DeleteFunc(positions, func(node ident.NodeID, at backup.Position) bool { return ends[node][noGroup].Boot != at.Boot })
+	maps.DeleteFunc(positions, func(node ident.NodeID, at backup.Position) bool {
+		return ends[node][noGroup].Boot != at.Boot
+	})
 	return positions
 }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
 
-// An incremental backup asks each node which groups may have changed. An entry is committed by a majority of members that
-// have it and do not know that it is committed. So the journal records a member in that situation, after its log end
-// shows the entry and before it acknowledges it. See internal/cluster/backup/CONTINUOUS.md for the whole argument.
+// An incremental backup asks each node which groups may have changed. An entry is committed by a majority of members
+// that have it and do not know that it is committed. So the journal records a member in that situation, after its log
+// end shows the entry and before it acknowledges it. See internal/cluster/backup/CONTINUOUS.md for the whole argument.
 
 // journalLimit is how many groups the journal has at most.
 const journalLimit = 500_000
@@ -46,8 +46,8 @@ func (m *member) journalEntries() {
 	}
 }
 
-// Appended takes a new position in this process's journal, and returns the groups that were recorded since an earlier one.
-// known is false if that is 0, or if the journal has overflowed since.
+// Appended takes a new position in this process's journal, and returns the groups that were recorded since an earlier
+// one. known is false if that is 0, or if the journal has overflowed since.
 func (h *Directory) Appended(since uint64) (position uint64, groups []ident.GroupID, known bool) {
 	j := &h.journal
 	j.mu.Lock()
@@ -64,7 +64,8 @@ func (h *Directory) Appended(since uint64) (position uint64, groups []ident.Grou
 	return position, groups, known
 }
 
-// Uncommitted returns the groups whose members may have entries that they do not know to be committed. It visits all members.
+// Uncommitted returns the groups whose members may have entries that they do not know to be committed. It visits all
+// members.
 func (h *Directory) Uncommitted(ctx context.Context) (groups []ident.GroupID, _ error) {
 	committed := make(map[*member]bool)
 	for _, l := range h.loops {

@@ -8,9 +8,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/journal"
 )
 
-// The journal tells an incremental backup which records and unused names have changed since the index of its base. Unlike
-// the ring, it has each of them only once, and so reaches far back. It is no part of the state, and exists only after a
-// backup has asked for it.
+// The journal tells an incremental backup which records and unused names have changed since the index of its base.
+// Unlike the ring, it has each of them only once, and so reaches far back. It is no part of the state, and exists only
+// after a backup has asked for it.
 
 // journalLimit is how many records and names the journal has at most.
 const journalLimit = 500_000
@@ -50,7 +50,8 @@ func (m *Machine) StartJournal() (since uint64) {
 
 func (m *Machine) restartJournal() { m.journal = journal.New(journalLimit, m.seen) }
 
-// Journaled returns at least what has changed after one position and up to a later index, or false if that is not known.
+// Journaled returns at least what has changed after one position and up to a later index, or false if that is not
+// known.
 func (m *Machine) Journaled(since Position, upTo uint64) ([]journal.Key, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -119,8 +120,8 @@ func (m *Machine) ChangedSince(since Position, others []journal.Key) (r ChangedR
 	return r, true
 }
 
-// WithoutMajority returns the groups of which the given nodes do not have most members. It visits no group while at most one
-// other node has members, unless that is part of a group of one or two.
+// WithoutMajority returns the groups of which the given nodes do not have most members. It visits no group while at
+// most one other node has members, unless that is part of a group of one or two.
 func (m *Machine) WithoutMajority(has func(ident.NodeID) bool) (groups []ident.GroupID) {
 	m.mu.RLock()
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(m.members)), has)
