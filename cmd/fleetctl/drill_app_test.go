@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"time"
 
@@ -118,6 +119,7 @@ func runDrillNode(settings string) error {
 	node, err := fleet.Open(ctx, fleet.Config{
 		Name: n.Name, DataDir: n.Dir, Gossip: n.Gossip, Listen: n.Listen, Admin: n.Admin, Join: n.Join, Local: true,
 		Types: []group.Type{defineTills(n.Version).Type}, Backups: fleet.Backups{Store: store, Continuous: n.Interval},
+		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	if err != nil {
 		return err
