@@ -63,7 +63,7 @@ func (s *storage) placeAt(path string) (*place, error) {
 		}
 		store = folder
 	} else if info, err := os.Stat(path); err == nil && info.IsDir() {
-		store, path = series.Dir(path), strings.TrimRight(path, `/`+string(filepath.Separator))+string(filepath.Separator)
+		store, path = series.Dir(path), filepath.Clean(path)+string(filepath.Separator)
 	} else {
 		return nil, nil
 	}

@@ -109,7 +109,7 @@ func TestHazard490_ChoosingAPoint(t *testing.T) {
 
 func TestADamagedPointNamesTheNewestIntactOne(t *testing.T) {
 	s, dir, private := newStand(t), t.TempDir(), filepath.Join(t.TempDir(), "private")
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	testbed.NoErrors(t, err)
 	public, err := fleetage.ParseRecipients([]byte(key.Recipient().String()))
 	testbed.NoErrors(t, err, os.WriteFile(private, []byte(key.String()), 0o600))

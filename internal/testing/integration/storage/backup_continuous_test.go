@@ -7,8 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
@@ -103,6 +106,40 @@ func TestTheChainOfAnIdleFleetDoesNotGrow(t *testing.T) {
 		before, after := chains[0], chains[1]
 		if len(after) != len(before) || after[0] == before[0] || after[0].Size > 2048 {
 			t.Errorf("the chain was %+v, and is now %+v", before, after)
+		}
+	})
+}
+
+func TestSettingsOfContinuousBackups(t *testing.T) {
+	for want, b := range map[string]fleet.Backups{
+		"needs a place": {Continuous: time.Second},
+		"100ms to 1h":   {Dir: "backups", Continuous: -time.Second},
+		"at least 1m":   {Dir: "backups", Continuous: time.Second, Window: time.Second},
+	} {
+		err := fleet.Config{InMemory: true, Backups: b}.Validate()
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v", b, err)
+		}
+	}
+	b := fleet.Backups{Dir: t.TempDir(), Continuous: 10 * time.Second, Every: time.Minute}
+	fleettest.Synctest(t, func(t *testing.T) {
+		registry := prometheus.NewRegistry()
+		c := fleet.Config{Types: []group.Type{testbed.CounterType}, Backups: b, Registerer: registry}
+		n := fleettest.StartOn(t, fleettest.Memory, c).Node(0)
+		testbed.NoErrors(t, n.AddConsensusGroup(t.Context(), "g", 1, testbed.CounterType))
+		time.Sleep(2 * time.Minute)
+		point := awaitPoint(t, n).Newest
+		metrics, err := registry.Gather()
+		testbed.NoErrors(t, err)
+		var shown time.Time
+		for _, m := range metrics {
+			if m.GetName() == "raftfleet_backup_point_timestamp_seconds" {
+				shown = time.Unix(0, int64(m.Metric[0].Gauge.GetValue()*1e9))
+			}
+		}
+		full, _ := filepath.Glob(filepath.Join(b.Dir, "*.backup"))
+		if len(full) == 0 || shown.Sub(point.Start).Abs() > b.Continuous+time.Second {
+			t.Errorf("the full backups are %q, and the metric shows %s for %+v", full, shown, point)
 		}
 	})
 }
