@@ -24,6 +24,8 @@ import (
 // CutRequest gives a node the number of a backup. The answer is a cutReports.
 type CutRequest struct {
 	Number uint64
+	// End is the sender's engine.Clock.CutEnd. If one increment follows another at once, no heartbeat has that number.
+	End uint64 `msgpack:",omitempty"`
 	// PassTo has nodes that the sender does not reach. The answer then has their reports instead of the node's own.
 	PassTo []ident.NodeID
 }
@@ -85,6 +87,7 @@ func (s *stamps) below(number uint64) stamp {
 
 func (ctl *Cuts) serveCut(ctx context.Context, r CutRequest) cutReports {
 	ctl.Clock.RaiseCut(r.Number)
+	ctl.Clock.RaiseCut(r.End)
 	if len(r.PassTo) > 0 {
 		return ctl.askCut(ctx, slices.DeleteFunc(r.PassTo, ctl.Health.IsGone), CutRequest{Number: r.Number}, cutTimeout/2)
 	}
@@ -94,7 +97,7 @@ func (ctl *Cuts) serveCut(ctx context.Context, r CutRequest) cutReports {
 	}
 	report := cutReport{Boot: ctl.Boot, Sent: last.used, Ago: time.Duration(ctl.Exec.Monotonic() - last.at), Start: ctl.start}
 	report.Heard = ctl.witness.since(r.Number)
-	report.Ended = ctl.Clock.CutHasEnded(r.Number)
+	report.Ended = ctl.Clock.CutEnd() > r.Number
 	report.Witness = (isLong && !report.Ended) || ctl.Clock.Cut() == r.Number
 	return cutReports{ctl.ID: report}
 }
@@ -115,7 +118,7 @@ func (ctl *Cuts) askCut(ctx context.Context, nodes []ident.NodeID, r CutRequest,
 
 // surveyCut asks some nodes for their reports. Those that answer then ask all other nodes with members.
 func (ctl *Cuts) surveyCut(ctx context.Context, number uint64, nodes []ident.NodeID) cutReports {
-	r := CutRequest{Number: number}
+	r := CutRequest{Number: number, End: ctl.Clock.CutEnd()}
 	reports := ctl.askCut(ctx, nodes, r, cutTimeout)
 	for _, node := range ctl.hostingNodes() {
 		if _, answered := reports[node]; !answered {

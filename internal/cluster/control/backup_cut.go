@@ -50,7 +50,7 @@ type cut struct {
 // end when it has read them.
 func (ctl *Cuts) beginCut(ctx context.Context, t *turn) (_ cut, end func()) {
 	ctl.backups.Add(1)
-	if t.short && (t.within != LongCut{} || ctl.long.current() != LongCut{}) {
+	if t.within != (LongCut{}) || t.kept {
 		ctl.tellLong(ctx, t.within)
 	}
 	var number uint64

@@ -61,9 +61,10 @@ func (ctl *States) serveSmall(ctx context.Context, r *SmallRequest) (smallStates
 	})
 	size := 0
 	for i := range all {
-		if size += len(all[i].Body); size > smallAnswer {
+		if size+len(all[i].Body) > smallAnswer {
 			all[i] = smallState{}
 		}
+		size += len(all[i].Body)
 	}
 	return smallStates{ctl.Boot, all}, nil
 }

@@ -41,6 +41,7 @@ type turn struct {
 	short  bool          // it is that of an increment in a series
 	cut    atomic.Uint64 // its number, once the nodes have been told
 	within LongCut       // the cut that a short turn interrupts, if any
+	kept   bool          // some node keeps states for a long cut
 }
 
 func (t *turn) Write(b []byte) (int, error) {
@@ -64,9 +65,16 @@ func (t *turn) delays(short bool) bool {
 type turnReport struct {
 	Wait bool
 	Long uint64 // the number of a long cut, or 0
+	Kept uint64 // that of the long cut for which the node keeps states, or 0
 }
 
-// report describes all turns but own, which may be nil.
+// reportTurns describes all turns but own, which may be nil.
+func (ctl *Backups) reportTurns(own *turn) turnReport {
+	r := ctl.turns.report(own)
+	r.Kept = ctl.cuts.long.current().Number
+	return r
+}
+
 func (all *turns) report(own *turn) (r turnReport) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -142,18 +150,19 @@ func (ctl *Backups) yieldTurn(ctx context.Context, t *turn) (yielded bool) {
 
 // findLongCut sets t.within, or calls yield if a short turn must wait.
 func (ctl *Backups) findLongCut(ctx context.Context, t *turn, yield func()) {
-	t.within = LongCut{}
+	t.within, t.kept = LongCut{}, false
 	known := ctl.cuts.long.current()
 	consider := func(node ident.NodeID, r turnReport, err error) {
 		if err != nil && node == known.Node { // a pause of its node must not end the cut
 			r.Long = known.Number
 		}
+		t.kept = t.kept || r.Kept != 0
 		if r.Wait {
 			yield()
 		} else if r.Long > t.within.Number {
 			t.within = LongCut{r.Long, node}
 		}
 	}
-	consider(ctl.ID, ctl.turns.report(t), nil)
+	consider(ctl.ID, ctl.reportTurns(t), nil)
 	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpForward, Request{ShortTurn: true}), cutTimeout, consider)
 }

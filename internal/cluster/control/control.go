@@ -244,7 +244,7 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		case r.Journal != nil:
 			return ctl.Backups.serveJournal(ctx, r.Journal)
 		case r.ShortTurn:
-			return rpc.Encoded(ctl.Backups.turns.report(nil), nil)
+			return rpc.Encoded(ctl.Backups.reportTurns(nil), nil)
 		case r.Rivals != nil:
 			return rpc.Encoded(ctl.CatalogRecovery.serveRivals(ctx, *r.Rivals), nil)
 		case r.PlanRecovery:

@@ -32,6 +32,7 @@ type member struct {
 	id    ident.MemberID
 	goal  uint64 // its group had committed nothing above it when the erase began; 0 while unknown
 	saved uint64 // its snapshot has reached it, and it is at least goal; 0 before that
+	cut   uint64 // see erasure.Eraser.SaveFrom
 }
 
 var (
@@ -85,7 +86,7 @@ func (r *run) advance(ctx context.Context, c catalog.View, m *member, noGoal err
 	case m.goal == 0:
 		err = noGoal
 	case m.saved == 0:
-		m.saved, err = r.Maintenance.SaveFrom(ctx, m.group, m.goal, g.Phase == catalog.Archived)
+		m.saved, err = r.Maintenance.SaveFrom(ctx, m.group, m.goal, g.Phase == catalog.Archived, &m.cut)
 	}
 	switch {
 	case err == nil:

@@ -188,7 +188,7 @@ func (r *run) compactCatalog(ctx context.Context, g ident.GroupID) error {
 		}
 		return nil
 	}
-	saved, err := r.Maintenance.SaveFrom(ctx, g, 0, false)
+	saved, err := r.Maintenance.SaveFrom(ctx, g, 0, false, new(uint64))
 	if err != nil {
 		return err
 	}

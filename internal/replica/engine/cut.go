@@ -20,10 +20,10 @@ func (h *Clock) Cut() uint64 { return h.cut.Load() }
 
 // RaiseCut tells the node a number.
 func (h *Clock) RaiseCut(number uint64) {
+	if number%2 == 0 {
+		h.noteEnd(number)
+	}
 	for known := h.cut.Load(); number > known; known = h.cut.Load() {
-		if number%2 == 0 {
-			h.noteEnd(number)
-		}
 		if h.cut.CompareAndSwap(known, number) {
 			for _, k := range h.disk.Rows.Members() {
 				h.lookAtRows(k)
@@ -38,24 +38,22 @@ func (h *Clock) noteEnd(number uint64) {
 	}
 }
 
-// CutHasEnded reports whether this node has heard that no backup runs, after one with a number had begun.
-func (h *Clock) CutHasEnded(number uint64) bool { return h.cutEnd.Load() > number }
+// CutEnd returns the highest even number that the node has heard of. All backups with lower numbers are over.
+func (h *Clock) CutEnd() uint64 { return h.cutEnd.Load() }
 
-// leaveCut tells a dormant group that the backup is over for which it lingers, since no other group may ever send it a request. It reports whether
-// the group must wait for that.
+// leaveCut tells a dormant group that the backup is over for which it lingers, since no other group may ever send it a
+// request. It reports whether it did. The group does not hear of a backup that runs now, or it would linger for that one,
+// and with increments every few seconds that might never end.
 func (u *upkeep) leaveCut(m *member) bool {
 	cut := m.applier.Ledger().Cut
 	m.host.Clock.RaiseCut(cut)
-	newest := m.host.Clock.Cut()
-	if cut == 0 || newest == cut {
+	end := m.host.Clock.CutEnd()
+	if cut == 0 || end <= cut {
 		return false
 	}
-	// The group would linger for a backup that runs now, and with increments every few seconds that might never end.
-	if newest%2 == 0 {
-		nothing := protocol.Chores(nil)
-		terms := protocol.TermsOf(typedef.Of(m.applier.Type()), newest, m.spec.Created)
-		u.proposeTime(m, protocol.Item{Kind: protocol.ItemRequest, Body: terms.Item(nothing.Encode())})
-	}
+	nothing := protocol.Chores(nil)
+	terms := protocol.TermsOf(typedef.Of(m.applier.Type()), end, m.spec.Created)
+	u.proposeTime(m, protocol.Item{Kind: protocol.ItemRequest, Body: terms.Item(nothing.Encode())})
 	return true
 }
 

@@ -12,7 +12,7 @@ func TestErasedEntriesAreSentToNobody(t *testing.T) {
 	erased := must[Status](t)(c.host(c.leader(g1)).Directory.Status(t.Context(), g1)).Core.Commit
 	for _, h := range []*Host{c.host(1), c.host(2)} {
 		c.eventually("the log is compacted", func() bool {
-			saved, err := h.Maintenance.SaveFrom(t.Context(), g1, erased, false)
+			saved, err := h.Maintenance.SaveFrom(t.Context(), g1, erased, false, new(uint64))
 			return err == nil && h.Maintenance.CompactTo(t.Context(), g1, saved) == nil
 		})
 	}

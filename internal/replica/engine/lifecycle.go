@@ -197,6 +197,7 @@ func (h *Lifecycle) Destroy(g ident.GroupID) error {
 	m.applier.Stop()
 	m.applier.Leadership.StopLeading()
 	h.troubles.Forget(g)
+	h.appliers.LongCut.Forget(g)
 	if err := h.maintenance.UnmarkErased(g); err != nil {
 		return fmt.Errorf("group %q: delete the member: %w", m.spec.Name, err)
 	}

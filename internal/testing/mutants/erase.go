@@ -29,7 +29,7 @@ var eraseMutants = []Mutant{
 	},
 	{
 		Name: "erase-keeps-the-copy-for-a-backup", Hazard: 290, File: "internal/replica/engine/erasure/eraser.go", Level: ByTest,
-		Old: "case cut.KeepsStateBefore(index) && !archive", New: "case false && !archive",
+		Old: "case cut.Number()%2 == 1 && !archive", New: "case false && !archive",
 		Why:      "the simulator does not look into the snapshots that an erase leaves",
 		CaughtBy: "./internal/testing/integration/storage -run ^TestAMemberThatMovesDuringAnErase",
 	},

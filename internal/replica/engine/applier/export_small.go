@@ -74,12 +74,17 @@ func (sn *Snapshots) encodeObject(cut uint64, limit int64) (SmallState, error) {
 	return SmallState{Index: s.Index, Body: b.Bytes()}, err
 }
 
+// pendingBytes is about the size of a timer or an effect in a snapshot.
+const pendingBytes = 256
+
 func (sn *Snapshots) isSmallObject(limit int64) bool {
 	s := &sn.a.state
 	if !s.IsObject() || s.Object.RowsOnDisk() != nil || s.CutIsVolatile() {
 		return false
 	}
 	size := int64(len(s.Object.Data())+s.Cut.SavedBytes()) + s.Object.Rows().Total().Bytes
+	// Its head may be much larger than the object.
+	size += s.Ledger.Footprint() + int64(s.DroppableBytes()) + pendingBytes*int64(s.Timers.Len()+s.Effects.Len())
 	if s.Cut.KeepsRowsForBackup() {
 		size += s.Cut.Rows().Total().Bytes
 	}

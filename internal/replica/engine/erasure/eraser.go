@@ -90,7 +90,12 @@ func (e *Eraser) onlySnapshot(g ident.GroupID, u *residency.Unloaded) bool {
 
 // SaveFrom makes sure that a member's snapshot has no state from before an index, and returns an index that it has reached. The error is
 // protocol.ErrEnded for a group that keeps its last state until it is deleted. An archive may keep its copy for a backup: no entry can change it.
-func (e *Eraser) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, archive bool) (saved uint64, err error) {
+//
+// With continuous backups, a busy group nearly always has such a copy. So firstCut keeps, between the calls for one member,
+// the number of the first cut that it had at or after the index. The copy for any later cut is new enough.
+func (e *Eraser) SaveFrom(
+	ctx context.Context, g ident.GroupID, index uint64, archive bool, firstCut *uint64,
+) (saved uint64, err error) {
 	defer e.host.ForgetKeys(g)
 	check := func(applied, sealed uint64, cut *backupcut.Cut) error {
 		switch saved = applied; {
@@ -100,7 +105,9 @@ func (e *Eraser) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, ar
 			return ErrBehind
 		case e.host.KeepsForLongCut(g):
 			return ErrKeepsCopy
-		case cut.KeepsStateBefore(index) && !archive: // with continuous backups, a busy group nearly always has a newer one
+		case *firstCut != 0 && cut.Number() > *firstCut:
+		case cut.Number()%2 == 1 && !archive:
+			*firstCut = cut.Number()
 			e.host.RaiseCut(cut.Number()) // all nodes may have forgotten the backup, and nobody would end it
 			return ErrKeepsCopy
 		}

@@ -49,6 +49,14 @@ func (s *States) Find(g ident.GroupID, number uint64) *backupcut.Cut {
 	return s.cuts[g]
 }
 
+// Forget drops the state of a group whose member was destroyed.
+func (s *States) Forget(g ident.GroupID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes -= s.cuts[g].SavedBytes()
+	delete(s.cuts, g)
+}
+
 // Has reports whether a state of the group is kept.
 func (s *States) Has(g ident.GroupID) bool {
 	s.mu.Lock()

@@ -14,15 +14,6 @@ func (c *Cut) Serves(number uint64) bool {
 	return c.runs() && c.saved != nil && c.since < number && number <= c.number
 }
 
-// KeepsStateBefore reports whether the cut may have a state that lacks the entry with an index.
-func (c *Cut) KeepsStateBefore(index uint64) bool {
-	if !c.runs() {
-		return false
-	}
-	saved, _, err := readCutOf(bytes.NewReader(c.saved))
-	return err != nil || saved.Index <= index // the state is from the middle of its entry
-}
-
 // WriteSaved writes the saved state as a snapshot. Call it only if the cut Serves a backup.
 func (c *Cut) WriteSaved(w io.Writer) error {
 	machine := bytes.NewReader(c.saved)
@@ -56,7 +47,7 @@ func (c *Cut) Large(number uint64) *rowpatch.State {
 
 // In returns the cut of a snapshot, or nil if that has none. It lacks its rows.
 func In(snapshot io.Reader) (*Cut, error) {
-	_, section, err := readCutOf(snapshot)
+	section, err := readCutOf(snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -64,17 +55,17 @@ func In(snapshot io.Reader) (*Cut, error) {
 }
 
 // readCutOf reads the head of a snapshot, and returns the section of its cut.
-func readCutOf(snapshot io.Reader) (snaphead.Fixed, []byte, error) {
-	fixed, sections, err := snaphead.ReadHead(snapshot,
+func readCutOf(snapshot io.Reader) ([]byte, error) {
+	_, sections, err := snaphead.ReadHead(snapshot,
 		snaphead.SectionConfig, snaphead.SectionSessions, snaphead.SectionPending, snaphead.SectionLedger)
-	return fixed, sections[snaphead.SectionCut], err
+	return sections[snaphead.SectionCut], err
 }
 
 // Strip returns a snapshot without its cut. A backup has no use for the state that was saved for an earlier one.
 // If that state has rows, the snapshot stays as it is, since they are mixed with the present ones.
 func Strip(snapshot io.Reader) (io.Reader, error) {
 	var head bytes.Buffer
-	_, section, err := readCutOf(io.TeeReader(snapshot, &head))
+	section, err := readCutOf(io.TeeReader(snapshot, &head))
 	if err != nil {
 		return nil, err
 	}

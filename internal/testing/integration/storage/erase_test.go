@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
 
 // marked returns an incompressible value that begins with a label.
@@ -195,6 +196,30 @@ func TestAMemberThatMovesDuringAnEraseLeavesNothing(t *testing.T) {
 		}}, view.BackupOptions{})
 		e.Must(err)
 		e.Must(<-erased)
+		e.Expect(e.Dirs)
+	})
+}
+
+// A group that begins with the state of another one may have that group's copy for a backup, whose index says nothing.
+func TestAnEraseRemovesTheCopyThatARestoredArchiveHasBroughtAlong(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		e, ctx := startErasing(t, 1), t.Context()
+		e.Add("sender", "receiver")
+		for range 30 {
+			e.Put("receiver", "state", marked("copy", 200))
+		}
+		_, err := e.Node(0).Backup(ctx, &duringBackup{func() {
+			e.Put("sender", "message", nil)
+			time.Sleep(time.Second)
+			e.Must(e.Node(0).RemoveConsensusGroup(ctx, "sender", fleet.ForceRemoval()))
+			e.Must(e.Node(0).RemoveConsensusGroup(ctx, "receiver", fleet.Keep(), fleet.ForceRemoval()))
+		}}, view.BackupOptions{})
+		e.Must(err)
+		e.Must(e.Node(0).AddConsensusGroup(ctx, "receiver", 1, testbed.Dossiers, fleet.Restore()))
+		e.Put("receiver", "state", nil)
+		e.Must(e.Node(0).Erase(ctx))
 		e.Expect(e.Dirs)
 	})
 }
