@@ -26,8 +26,8 @@ func newBackupInspect(a *app) *cobra.Command {
 		Short: "List the groups in a backup",
 		Long: "inspect lists the groups in a backup. It needs no running node, and no key for an encrypted backup.\n\n" +
 			"The PLACE column shows where a group's state is stored: in this file, in the earlier backup that\n" +
-			"this one is based on, partly in each (patch), or nowhere (missing). The KEPT column marks archives,\n" +
-			"which are the saved states of removed groups." + pointHelp + s3Help,
+			"this one is based on, partly in each (patch or rows), or nowhere (missing). The KEPT column marks\n" +
+			"archives, which are the saved states of removed groups." + pointHelp + s3Help,
 		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := a.storage(cmd.Context())

@@ -81,7 +81,7 @@ func TestSQLAndExportReadAChainOfPatches(t *testing.T) {
 		counts string
 		rows   []string
 	}{"first": {"first,3\nfull,195\n", first}, "second": {"first,2\nfull,194\nsecond,4\n", f.exported()}} {
-		f.exits(0, "patch\t", "backup", "inspect", dir+name)
+		f.exits(0, "rows\t", "backup", "inspect", dir+name)
 		f.exits(0, "name,n\n"+want.counts, "sql", "-o", "csv", "--backup", dir+name, "SELECT name, count(*) AS n FROM depot_items GROUP BY 1")
 		if got := f.exported("--backup", dir+name); !slices.Equal(got, want.rows) {
 			t.Errorf("the %d rows of %s differ from the %d that the fleet had", len(got), name, len(want.rows))

@@ -25,6 +25,7 @@ type chain struct {
 	parent *backup.Parent
 	states map[ident.GroupID]string
 	read   backup.Source // if set, it replaces states
+	manual bool          // each backup knows only the previous file, as with --since
 }
 
 func groupAt(name string, id ident.GroupID, index uint64) backup.Group {
@@ -43,7 +44,7 @@ func (c *chain) add(job backup.Job, listed ...backup.Entry) *chain {
 		h.Sparse, h.Base, job.Base = true, &backup.Base{ID: c.parent.Head.ID}, c.parent.Entries
 	}
 	h.Verdict = backup.Verdict{Marks: &backup.Marks{}, ListsAll: h.Sparse && !job.Sparse}
-	if job.Link, job.Read = true, c.read; c.read == nil {
+	if job.Link, job.Read = !c.manual, c.read; c.read == nil {
 		job.Read = func(_ context.Context, g *backup.Group, use func(io.Reader) error) error {
 			return use(strings.NewReader(c.states[g.ID]))
 		}
@@ -56,6 +57,13 @@ func (c *chain) add(job backup.Job, listed ...backup.Entry) *chain {
 	}
 	c.parent = backup.Child(h, must(w.Close()), unlisted)
 	c.files = slices.Insert(c.files, 0, file.Bytes())
+	if c.manual {
+		var excerpt bytes.Buffer
+		if err := must(backup.ReadParent(&file)).WriteExcerpt(&excerpt); err != nil {
+			c.t.Fatal(err)
+		}
+		c.parent = must(backup.ReadParent(&excerpt))
+	}
 	return c
 }
 
@@ -121,6 +129,19 @@ func TestLinksPatchLargeStatesAndRepeatNoSums(t *testing.T) {
 			if len(c.files[0]) > 800 {
 				t.Errorf("a link without changes has %d bytes", len(c.files[0]))
 			}
+		}
+	}
+}
+
+func TestAManualBackupPassesOnTheSumsOfLargeStates(t *testing.T) {
+	c := &chain{t: t, manual: true, states: map[ident.GroupID]string{2: noise(1, 3<<20)}}
+	c.add(backup.Job{Groups: []backup.Group{groupAt("a", 2, 1)}})
+	for i := range uint64(2) {
+		c.add(changed()).has("a2")
+		c.states[2] += "more"
+		c.add(changed(groupAt("a", 2, 2+i))).has("a2")
+		if len(c.files[0]) > 300<<10 {
+			t.Errorf("a patch has %d bytes", len(c.files[0]))
 		}
 	}
 }
