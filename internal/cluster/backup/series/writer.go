@@ -30,7 +30,7 @@ type Fleet struct {
 }
 
 // A Writer backs up the fleet continuously whenever the catalog names its node. Every node has one, to report on the
-// backup. Only a node with a Store runs it.
+// backup. Only a node with an Interval runs it.
 type Writer struct {
 	Store            view.BackupStore
 	Encrypter        view.BackupEncrypter // or nil
@@ -345,10 +345,10 @@ func (w *Writer) Status() (*view.ContinuousBackup, []view.Problem) {
 	defer w.mu.Unlock()
 	now := w.now()
 	switch {
-	case w.started.IsZero() && r.switchedOff(now.wall, gone):
+	case w.Interval == 0 && r.switchedOff(now.wall, gone):
 		return nil, nil
 	case r.Node == 0:
-		r = record{Interval: w.Interval, Window: w.Window, Since: w.started}
+		r = record{Interval: w.Interval, Window: w.Window, Since: cmp.Or(w.started, now.wall)}
 		if !f.Upgraded {
 			r.Obstacle = "it begins when all nodes run a release that has continuous backups"
 		}

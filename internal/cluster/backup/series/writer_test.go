@@ -95,6 +95,7 @@ func TestHazard490_NothingIsWrittenBeforeAnUpgradeOrWithoutGroups(t *testing.T) 
 func TestANodeWithoutTheSettingReportsOnTheBackup(t *testing.T) {
 	inWorld(t, 2, true, func(t *testing.T, w *world) {
 		n, other := w.nodes[0], w.nodes[1].newWriter(scheduler.NewScope(bubble{scheduler.System}))
+		other.Interval = 0
 		if status, _ := other.Status(); status != nil {
 			t.Errorf("a fleet without the setting has %+v", status)
 		}

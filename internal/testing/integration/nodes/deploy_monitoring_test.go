@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
@@ -74,7 +75,10 @@ func scrape(t *testing.T) string {
 		return nil
 	})
 	send := group.Command0WithMeta(mails, "send", func(m group.Meta, _ *int) (int, error) { return 0, deliver.Do(m, "", 0) })
-	f := fleettest.StartWith(t, fleet.Config{DataDir: t.TempDir(), Backups: fleet.Backups{Dir: t.TempDir()}, Admin: "127.0.0.1:0", Types: append(builtin.Types(), mails)})
+	f := fleettest.StartWith(t, fleet.Config{
+		DataDir: t.TempDir(), Admin: "127.0.0.1:0", Types: append(builtin.Types(), mails),
+		Backups: fleet.Backups{Dir: t.TempDir(), Continuous: time.Hour, Every: time.Hour},
+	})
 	n := f.Node(0)
 	if _, err := send.Call(t.Context(), n, "mail"); err != nil {
 		t.Fatal(err)
