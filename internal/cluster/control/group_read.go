@@ -51,6 +51,9 @@ func (ctl *States) ReadMachine(ctx context.Context, name string, limit int64, al
 			if h.Sealed != 0 { // it may be an archive, and another group may have the name
 				return fmt.Errorf("group %q: %w", name, protocol.ErrRemoved)
 			}
+			if AwaitsRestore(ctl.Catalog.View(), route.Group, false) {
+				return fmt.Errorf("group %q waits until its restore is complete: %w", name, protocol.ErrRemoved)
+			}
 			machine, err := rsm.MachineState(state)
 			if err == nil {
 				s = MachineState{Type: route.Type, Index: h.Index}

@@ -27,7 +27,7 @@ func (ctl *Restores) holdRestore(ctx context.Context, c *catalog.Machine, backup
 	if o.As != "" {
 		this.Names, this.Prefix = []string{o.As}, ""
 	}
-	this.PlantsFrom = ctl.plantsFrom(c)
+	this.PlantsFrom = ctl.plantsFrom(c, this)
 	parts, set := this.Split(), make(map[string]string)
 	for _, before := range c.Restores() {
 		running := slices.ContainsFunc(c.Restores(), func(r catalog.Restore) bool {
@@ -51,13 +51,14 @@ func (ctl *Restores) holdRestore(ctx context.Context, c *catalog.Machine, backup
 }
 
 // plantsFrom returns catalog.Restore.PlantsFrom for a new record, which may take the place of incomplete ones.
-func (ctl *Restores) plantsFrom(c *catalog.Machine) ident.GroupID {
+func (ctl *Restores) plantsFrom(c *catalog.Machine, this catalog.Restore) ident.GroupID {
 	if !ctl.Versions.FleetHas(feature.BulkRestores) {
 		return 0
 	}
 	from := c.NextGroup() // first, because another restore is recorded before it adds a group
 	for _, r := range c.Restores().Incomplete() {
-		if r.PlantsFrom != 0 {
+		mayReplace := this.Whole() || (r.Backup == this.Backup && r.Prefix == this.Prefix && r.Type == this.Type)
+		if r.PlantsFrom != 0 && mayReplace {
 			from = min(from, r.PlantsFrom)
 		}
 	}

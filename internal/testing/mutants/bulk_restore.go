@@ -29,6 +29,8 @@ var bulkRestoreMutants = []Mutant{
 		"from = min(from, r.PlantsFrom)", "_ = r", plantedGroups),
 	inBulkRestore("repeated-restore-closes-serving-groups", "state/catalog/restore.go",
 		" && id >= r.PlantsFrom", "", plantedGroups),
+	inBulkRestore("stale-view-closes-a-group-that-has-served", "replica/engine/applier/planted.go",
+		"return a.state.Time > a.spec.Created &&", "return false &&", "./internal/replica/engine/applier -run ^TestHazard488_"),
 	inBulkRestore("planted-group-acts-before-it-has-its-name", "cluster/control/restore_hold.go",
 		"g.AwaitsPlanting() || ", "", holdByTheRecord),
 	inBulkRestore("planted-group-serves-with-a-minority", "cluster/control/restore_plant.go",

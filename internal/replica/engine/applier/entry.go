@@ -57,6 +57,7 @@ func (a *Applier) applyBatch(t *task) error {
 	if a.current = nil; err != nil {
 		return err
 	}
+	a.noteOpened()
 	if cut != a.state.Cut {
 		a.node.LongCut.Offer(a.spec.Group, cut)
 	}

@@ -22,9 +22,21 @@ func (n *Node) AwaitsRestore(g ident.GroupID, loaded bool) bool {
 // noteRestore is called whenever the member has read a snapshot, before anybody can use that. A seal needs no help: the
 // leader ends it only when the restore is complete.
 func (a *Applier) noteRestore() {
-	if a.spec.Loaded && a.state.Sealed == 0 && a.node.AwaitsRestore(a.spec.Group, true) {
+	a.noteOpened()
+	if a.spec.Loaded && a.state.Sealed == 0 && !a.wasOpened() && a.node.AwaitsRestore(a.spec.Group, true) {
 		a.awaitsRestore.Store(true)
 		a.node.SomeAwaitRestore.Store(true)
+	}
+}
+
+// wasOpened reports whether the state proves that the group has served, so that this node's view does not matter. A group
+// is planted with the time of its creation, and a leader that waits appends nothing but the seal of a removal.
+func (a *Applier) wasOpened() bool { return a.state.Time > a.spec.Created && a.state.Sealed == 0 }
+
+// noteOpened is called after each entry and snapshot.
+func (a *Applier) noteOpened() {
+	if a.awaitsRestore.Load() && a.wasOpened() {
+		a.awaitsRestore.Store(false)
 	}
 }
 

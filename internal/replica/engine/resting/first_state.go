@@ -30,8 +30,8 @@ type FirstState struct {
 }
 
 // NewFirstState turns the state of any group into the first one of a new group. Of spec, it needs neither Member nor
-// InitialVoters. It returns false if the group cannot be planted: its state is too large or lingers, or this program
-// cannot read it.
+// InitialVoters. It returns false if the group cannot be planted: its state is too large, lingers or is ahead
+// of the clocks, or this program cannot read it.
 func NewFirstState(spec *durable.Spec, typ group.Type, state []byte) (first FirstState, ok bool) {
 	defer func() {
 		if recover() != nil { // the member that gets this state reports the panic
@@ -59,8 +59,10 @@ func NewFirstState(spec *durable.Spec, typ group.Type, state []byte) (first Firs
 	if s.Restore(bytes.NewBuffer(first.Body), firstIndex) != nil || s.Ledger.Dormant() {
 		return first, false
 	}
-	// A group whose time is ahead of the clocks counts it by itself, so it stays in memory.
-	if first.Idle = s.Config.UnloadAfter > 0 && s.Config.SleepAfter >= 0 && s.Time == spec.Created; first.Idle {
+	if s.Time != spec.Created { // a later time tells its members that the group has served
+		return first, false
+	}
+	if first.Idle = s.Config.UnloadAfter > 0 && s.Config.SleepAfter >= 0; first.Idle {
 		first.Due = dueOf(&s)
 	}
 	return first, true
