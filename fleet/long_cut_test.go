@@ -107,7 +107,8 @@ func (s *shop) interrupt(manual *fleet.Node) {
 	})
 	s.expect(map[string]int{"busy": -2, "ending": 1, "late": 1}, file)
 	s.expect(map[string]int{"busy": -1, "ending": 0, "late": -1}, s.files...)
-	if s.link(); fleet.CutOf(s.writer)%2 != 0 {
+	s.link()
+	if fleet.CutOf(s.writer)%2 != 0 {
 		s.Error("the next increment does not end its cut")
 	}
 }
@@ -123,7 +124,8 @@ func TestHazard492_IncrementsGoOnDuringABackup(t *testing.T) {
 			fleettest.Synctest(t, func(t *testing.T) {
 				f := fleettest.Start(t, 3, registers)
 				s := &shop{T: t, writer: f.Node(0)}
-				if s.pay("x", "y"); c.down {
+				s.pay("x", "y")
+				if c.down {
 					f.Stop(2)
 				}
 				s.interrupt(f.Node(c.manual))

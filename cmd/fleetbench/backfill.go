@@ -218,7 +218,9 @@ func (b *backfill) callsWhile(ctx context.Context, f func() error) (float64, err
 }
 
 // countCalls compares the Turns that a method returns before and after f.
-func (c *children) countCalls(ctx context.Context, method string, f func() error) (perS float64, failed int64, err error) {
+func (c *children) countCalls(
+	ctx context.Context, method string, f func() error,
+) (perS float64, failed int64, err error) {
 	turned := func() ([]Turns, error) { return askAll[Turns](ctx, c, method, func(int) any { return true }) }
 	before, err := turned()
 	if err != nil {

@@ -50,9 +50,9 @@ func newContinuousCommand() *cobra.Command {
 	b := continuous{continuousResult: continuousResult{Name: "raftfleet"}}
 	c := &cobra.Command{
 		Use: "continuous", Short: "Measure the age, size and cost of continuous backups", Args: cobra.NoArgs,
-		Long: "Calls random objects with a unique index at a fixed rate, and watches the backup directory. Of the calls, 4%\n" +
-			"are transactions and 1% change the unique key. Then it compares the throughput of closed loops with and\n" +
-			"without backups. With --rows, it updates random rows of 1,000 bytes in one object instead.",
+		Long: "Calls random objects with a unique index at a fixed rate, and watches the backup directory. Of the\n" +
+			"calls, 4% are transactions and 1% change the unique key. Then it compares the throughput of closed loops\n" +
+			"with and without backups. With --rows, it updates random rows of 1,000 bytes in one object instead.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := errors.Join(b.options.validate(1), b.Measured.validate(), b.validate()); err != nil {
 				return err
@@ -90,7 +90,7 @@ func (b *continuous) validate() error {
 }
 
 func (b *continuous) print(cmd *cobra.Command) error {
-	title := fmt.Sprintf("continuous: %d objects in %d processes, an increment every %s", b.Groups, b.Processes, b.interval)
+	title := fmt.Sprintf("continuous: %d objects in %d processes, a point every %s", b.Groups, b.Processes, b.interval)
 	rows := []row{
 		{"calls a second", fmt.Sprintf("%12.0f", b.CallsPerS)},
 		{"worst age of the newest point", fmt.Sprintf("%12.1f s", b.WorstAgeS)},
@@ -98,7 +98,8 @@ func (b *continuous) print(cmd *cobra.Command) error {
 		{"bytes of increments for each call", fmt.Sprintf("%12.0f", b.BytesPerCall)},
 	}
 	if b.rounds > 0 {
-		rows = append(rows, row{"closed loops, with backups", fmt.Sprintf("%12.0f, %.2f of %.0f", b.WithPerS, b.Ratio, b.WithoutPerS)})
+		rates := fmt.Sprintf("%12.0f, %.2f of %.0f", b.WithPerS, b.Ratio, b.WithoutPerS)
+		rows = append(rows, row{"closed loops, with backups", rates})
 	}
 	rows = append(rows, row{"errors", fmt.Sprintf("%12d", b.Errors)})
 	return printResult(cmd.OutOrStdout(), b.JSON, b.continuousResult, title, rows)
@@ -229,7 +230,8 @@ func (b *continuous) compare(ctx context.Context) error {
 
 // callsWhile returns the calls a second that succeed until f returns. Profiles have the name of the phase.
 func (b *continuous) callsWhile(ctx context.Context, phase string, f func() error) (float64, error) {
-	if _, err := askAll[Usage](ctx, b.nodes, "Begin", func(i int) any { return b.in(i).Profiles.also(phase) }); err != nil {
+	profiles := func(i int) any { return b.in(i).Profiles.also(phase) }
+	if _, err := askAll[Usage](ctx, b.nodes, "Begin", profiles); err != nil {
 		return 0, err
 	}
 	perS, failed, err := b.nodes.countCalls(ctx, "ContinuousCalls", f)

@@ -76,14 +76,15 @@ var (
 
 	archivesType   = group.DefineObject("archive", func() *bool { return new(bool) }).OnDemand(group.OnDemand{})
 	documents      = group.Table(archivesType, "documents", func(d document) int { return d.ID })
-	writeDocuments = group.CommandWithMeta(archivesType, "write", func(m group.Meta, _ *bool, ids [2]int) (group.None, error) {
-		for id := ids[0]; id < ids[1]; id++ {
-			if err := documents.In(m).Put(document{id, noise(documentBytes)}); err != nil {
-				return group.None{}, err
+	writeDocuments = group.CommandWithMeta(archivesType, "write",
+		func(m group.Meta, _ *bool, ids [2]int) (group.None, error) {
+			for id := ids[0]; id < ids[1]; id++ {
+				if err := documents.In(m).Put(document{id, noise(documentBytes)}); err != nil {
+					return group.None{}, err
+				}
 			}
-		}
-		return group.None{}, nil
-	})
+			return group.None{}, nil
+		})
 )
 
 // noise returns bytes that cannot be compressed.
@@ -113,7 +114,8 @@ type ContinuousLoad struct {
 // FillContinuous creates the objects of a load.
 func (c *child) FillContinuous(l ContinuousLoad, _ *bool) error {
 	for from := 0; from < l.Rows; from += documentsAtOnce {
-		if _, err := writeDocuments.Call(c.ctx, c.node, "archive", [2]int{from, min(from+documentsAtOnce, l.Rows)}); err != nil {
+		ids := [2]int{from, min(from+documentsAtOnce, l.Rows)}
+		if _, err := writeDocuments.Call(c.ctx, c.node, "archive", ids); err != nil {
 			return err
 		}
 	}

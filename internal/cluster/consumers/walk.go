@@ -169,8 +169,8 @@ func (v *Visitor) visit(ctx context.Context, c *router.Complete, consumer appver
 		o.Type = consumer.Type
 		return o
 	}
-	// The first query makes the leader propose an entry, and a later one sees that the entry is committed. Under load, that
-	// takes about 20 ms, and asking sooner only costs more queries.
+	// The first query makes the leader propose an entry, and a later one sees that the entry is committed. Under load,
+	// that takes about 20 ms, and asking sooner only costs more queries.
 	for pause := 20 * time.Millisecond; ; pause *= 2 {
 		answer, err := v.Router.Query(ctx, v.Exec.Now(), g.Name, query, ofType)
 		_, ofObject := errors.AsType[*group.MachineError](err)

@@ -10,9 +10,9 @@ import (
 )
 
 // A backup that is not an increment of a series has a long cut, and the short cuts of increments may come in between.
-// Before each of them, the writer tells all nodes of the long cut. They then keep what that backup needs: the states that
-// later cuts replace (package longcut), and their own reports for checkCut. A short cut does not end within a long one, so
-// the newest number stays odd, and groups go on saving their states and lingering.
+// Before each of them, the writer tells all nodes of the long cut. They then keep what that backup needs: the states
+// that later cuts replace (package longcut), and their own reports for checkCut. A short cut does not end within a long
+// one, so the newest number stays odd, and groups go on saving their states and lingering.
 
 // longCutLife is how long a node keeps a long cut after it was last told of it.
 const longCutLife = time.Hour
@@ -68,7 +68,8 @@ func (k *keptCut) current() LongCut {
 	return k.LongCut
 }
 
-// stampBelow returns the last request below a cut, if that is the long one and the node has been its witness throughout.
+// stampBelow returns the last request below a cut, if that is the long one and the node has been its witness
+// throughout.
 func (k *keptCut) stampBelow(number uint64) (_ stamp, known bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

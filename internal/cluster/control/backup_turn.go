@@ -164,5 +164,6 @@ func (ctl *Backups) findLongCut(ctx context.Context, t *turn, yield func()) {
 		}
 	}
 	consider(ctl.ID, ctl.reportTurns(t), nil)
-	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpForward, Request{ShortTurn: true}), cutTimeout, consider)
+	request := rpc.EncodeRequest(rpc.OpForward, Request{ShortTurn: true})
+	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), request, cutTimeout, consider)
 }

@@ -42,8 +42,8 @@ func (h *Clock) noteEnd(number uint64) {
 func (h *Clock) CutEnd() uint64 { return h.cutEnd.Load() }
 
 // leaveCut tells a dormant group that the backup is over for which it lingers, since no other group may ever send it a
-// request. It reports whether it did. The group does not hear of a backup that runs now, or it would linger for that one,
-// and with increments every few seconds that might never end.
+// request. It reports whether it did. The group does not hear of a backup that runs now, or it would linger for that
+// one, and with increments every few seconds that might never end.
 func (u *upkeep) leaveCut(m *member) bool {
 	cut := m.applier.Ledger().Cut
 	m.host.Clock.RaiseCut(cut)
@@ -57,8 +57,8 @@ func (u *upkeep) leaveCut(m *member) bool {
 	return true
 }
 
-// MayHaveCommits returns, in order, the groups whose members in memory may have a lock or a decision. Only those that sleep
-// are sure to have published what they have applied.
+// MayHaveCommits returns, in order, the groups whose members in memory may have a lock or a decision. Only those that
+// sleep are sure to have published what they have applied.
 func (h *Directory) MayHaveCommits() (groups []ident.GroupID) {
 	v := h.members.View()
 	loaded := residency.Loaded[*member](v)
@@ -86,7 +86,9 @@ func (h *Snapshots) OpenOvertaken(g ident.GroupID, number uint64) io.ReadCloser 
 
 // ReadSmall returns the state of a group for the backup with a cut, if that has at most about limit bytes. An object in
 // memory takes no snapshot for it.
-func (h *Snapshots) ReadSmall(ctx context.Context, g ident.GroupID, cut uint64, limit int64) (applier.SmallState, error) {
+func (h *Snapshots) ReadSmall(
+	ctx context.Context, g ident.GroupID, cut uint64, limit int64,
+) (applier.SmallState, error) {
 	var none applier.SmallState
 	if saved := h.OpenOvertaken(g, cut); saved != nil {
 		defer saved.Close()

@@ -34,7 +34,8 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 		m.releaseMemory()
 	}
 	if next == liveness.Asleep {
-		after, passed := m.unloadAfter(), m.stay.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.memory.Churns()
+		after := m.unloadAfter()
+		passed := m.stay.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.memory.Churns()
 		if m.stay.early.Store(passed); passed {
 			after = min(after, 1)
 		}

@@ -46,7 +46,9 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 var errOwesCut = errors.New("the entry claims keys, so the state must be saved for a backup first")
 
 // evaluate takes hopeful for backupcut.Stage.
-func (s *State) evaluate(l trial.Leader, now int64, items []protocol.Item, allRuns, hopeful bool) (*trial.Evaluation, error) {
+func (s *State) evaluate(
+	l trial.Leader, now int64, items []protocol.Item, allRuns, hopeful bool,
+) (*trial.Evaluation, error) {
 	data, err := s.objectData()
 	if err != nil {
 		return nil, err

@@ -53,8 +53,8 @@ func (m *model) setBack() {
 	}
 }
 
-// mayRepeatChange reports whether two items of a stream can be equal. Each command writes rows of its own, but an edit may
-// store a row of an earlier edit, also in the next object of the name at the same time.
+// mayRepeatChange reports whether two items of a stream can be equal. Each command writes rows of its own, but an edit
+// may store a row of an earlier edit, also in the next object of the name at the same time.
 func (m *model) mayRepeatChange(s source) bool {
 	return s.stream == changed && slices.ContainsFunc(m.calls, func(c *Call) bool {
 		if c == nil || len(c.Parts) == 0 || c.Parts[0].Name != s.name || c.Parts[0].Script == nil {

@@ -31,8 +31,9 @@ var outcomeMutants = []Mutant{
 		"keyHasIt := fromOperation &&", "keyHasIt := errors.Is(err, group.ErrNotFound) || fromOperation &&"),
 	{
 		Name: "failure-answers-a-task-again", Hazard: 487, File: "internal/replica/engine/applier/queue.go",
-		Old: "t.dropped = nil //", New: "//", Level: ByTest, CaughtBy: "./internal/replica/engine/applier -run ^TestHazard487_",
-		Why: "a replica must fail in the chunk in which it has run a trial",
+		Old: "t.dropped = nil //", New: "//", Level: ByTest,
+		CaughtBy: "./internal/replica/engine/applier -run ^TestHazard487_",
+		Why:      "a replica must fail in the chunk in which it has run a trial",
 	},
 }
 

@@ -19,7 +19,9 @@ var pendingMutants = []Mutant{
 	},
 	{
 		Name: "timers-by-the-clock-of-each-member", Hazard: 58, File: "internal/replica/engine/applier/entry.go",
-		Old: "wasObject, cut :=", New: "if a.state.Timers.Len() > 0 {\n\t\ta.state.Time = max(a.state.Time, a.node.Exec.Now().UnixNano())\n\t}\n\twasObject, cut :=",
+		Old: "wasObject, cut :=",
+		New: "if a.state.Timers.Len() > 0 {\n\t\ta.state.Time = max(a.state.Time, a.node.Exec.Now().UnixNano())\n\t}\n" +
+			"\twasObject, cut :=",
 		CaughtBy: simulated,
 	},
 	{

@@ -16,8 +16,8 @@ type SmallState struct {
 	Body  []byte // nil if the state must be read as a stream
 }
 
-// EncodeObject returns the state of an object at a cut, and writes nothing to the disk. It has no Body if the group is not
-// an object, has more than about limit bytes, or has lost its state for the cut.
+// EncodeObject returns the state of an object at a cut, and writes nothing to the disk. It has no Body if the group is
+// not an object, has more than about limit bytes, or has lost its state for the cut.
 func (sn *Snapshots) EncodeObject(ctx context.Context, cut uint64, limit int64) (SmallState, error) {
 	if err := sn.a.Busy(); err != nil {
 		return SmallState{}, err

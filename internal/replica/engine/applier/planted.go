@@ -29,8 +29,8 @@ func (a *Applier) noteRestore() {
 	}
 }
 
-// wasOpened reports whether the state proves that the group has served, so that this node's view does not matter. A group
-// is planted with the time of its creation, and a leader that waits appends nothing but the seal of a removal.
+// wasOpened reports whether the state proves that the group has served, so that this node's view does not matter. A
+// group is planted with the time of its creation, and a leader that waits appends nothing but the seal of a removal.
 func (a *Applier) wasOpened() bool { return a.state.Time > a.spec.Created && a.state.Sealed == 0 }
 
 // noteOpened is called after each entry and snapshot.

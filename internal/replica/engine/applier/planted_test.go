@@ -16,13 +16,15 @@ func (staleView) AwaitsRestore(ident.GroupID, bool) bool { return true }
 func TestHazard488_AnEntryProvesThatAGroupWasOpened(t *testing.T) {
 	a := newByHand(t, store.OpenMemory(""))
 	a.node.Caller, a.spec.Loaded = staleView{}, true
-	if a.noteRestore(); !a.AwaitsRestore() {
+	a.noteRestore()
+	if !a.AwaitsRestore() {
 		t.Fatal("a group without entries does not wait")
 	}
 	a.commit("a")
 	a.work()
 	a.expect("a", nil)
-	if a.noteRestore(); a.AwaitsRestore() {
+	a.noteRestore()
+	if a.AwaitsRestore() {
 		t.Error("the group waits again after its next load")
 	}
 }

@@ -91,8 +91,8 @@ func (e *Eraser) onlySnapshot(g ident.GroupID, u *residency.Unloaded) bool {
 // SaveFrom makes sure that a member's snapshot has no state from before an index, and returns an index that it has reached. The error is
 // protocol.ErrEnded for a group that keeps its last state until it is deleted. An archive may keep its copy for a backup: no entry can change it.
 //
-// With continuous backups, a busy group nearly always has such a copy. So firstCut keeps, between the calls for one member,
-// the number of the first cut that it had at or after the index. The copy for any later cut is new enough.
+// With continuous backups, a busy group nearly always has such a copy. So firstCut keeps, between the calls for one
+// member, the number of the first cut that it had at or after the index. The copy for any later cut is new enough.
 func (e *Eraser) SaveFrom(
 	ctx context.Context, g ident.GroupID, index uint64, archive bool, firstCut *uint64,
 ) (saved uint64, err error) {

@@ -9,7 +9,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 )
 
-// MaxBytes limits the states that a node keeps. Their rows do not count, since the object shares all that are unchanged.
+// MaxBytes limits the states that a node keeps. Their rows do not count, since the object shares all that are
+// unchanged.
 const MaxBytes = 256 << 20
 
 // States is safe for concurrent use. The zero value keeps nothing.
