@@ -86,5 +86,7 @@ func (ctl *Restores) dropLingering(ctx context.Context, name string) error {
 		return err
 	}
 	atOnce := func(ctx context.Context, closeStreams func(context.Context)) { closeStreams(ctx) }
+	// The restore may end before the replicas are gone. A call that reached one as it stops would have no known outcome.
+	defer ctl.Router.ForgetRoute(g.Name, g.ID)
 	return ctl.removals.finishRemoval(ctx, g, requested, atOnce)
 }
