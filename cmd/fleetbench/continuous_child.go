@@ -75,11 +75,11 @@ var (
 	})
 
 	archivesType   = group.DefineObject("archive", func() *bool { return new(bool) }).OnDemand(group.OnDemand{})
-	documents      = group.Table(archivesType, "documents", func(d document) int { return d.ID })
+	documentRows   = group.Table(archivesType, "documents", func(d document) int { return d.ID })
 	writeDocuments = group.CommandWithMeta(archivesType, "write",
 		func(m group.Meta, _ *bool, ids [2]int) (group.None, error) {
 			for id := ids[0]; id < ids[1]; id++ {
-				if err := documents.In(m).Put(document{id, noise(documentBytes)}); err != nil {
+				if err := documentRows.In(m).Put(document{id, noise(documentBytes)}); err != nil {
 					return group.None{}, err
 				}
 			}
