@@ -26,6 +26,7 @@ type catalogRun struct {
 	VoterRSS int64 `json:"voter_rss_anon_mb"` // the most that a voter had after a step
 	fleet    *children
 	rest     time.Duration
+	failures bool
 	backup   string
 	leader   *process // that was killed
 	lost     string
@@ -54,6 +55,7 @@ func newCatalogCommand() *cobra.Command {
 	r.usedFlag(c)
 	r.Profiles.flags(c.Flags())
 	c.Flags().DurationVar(&r.rest, "rest", time.Minute, "how long the fleet is idle before a heap is measured")
+	c.Flags().BoolVar(&r.failures, "failures", true, "kill and replace nodes before the backup")
 	return c
 }
 
@@ -69,17 +71,7 @@ func (r *catalogRun) measure(ctx context.Context, progress io.Writer) (rows []ro
 		return nil, err
 	}
 	defer func() { r.fleet.stop() }()
-	for _, step := range []struct {
-		name string
-		do   func(context.Context) error
-	}{
-		{"use", r.use}, {"", r.weigh(&r.HeapUsed)}, {"add", r.add}, {"", r.weigh(&r.HeapAll)},
-		{"status", r.get("status")}, {"doctor", r.get("status", "balance")},
-		{"console", r.get("status", "top?by=load&limit=10", "balance", "balance/moves?limit=5", "history?limit=12")},
-		{"failover", r.killLeader}, {"restart", r.restartLeader},
-		{"new_voter", r.replaceVoter}, {"repair", r.awaitRepair}, {"", r.verify},
-		{"backup", r.withFile("BackUpFile")}, {"", r.renew}, {"restore", r.withFile("RestoreFile")}, {"", r.verify},
-	} {
+	for _, step := range r.steps() {
 		took, err := r.take(ctx, step.name, step.do)
 		if err != nil {
 			return nil, err
@@ -92,6 +84,29 @@ func (r *catalogRun) measure(ctx context.Context, progress io.Writer) (rows []ro
 	return append(rows, row{"RssAnon of a voter", fmt.Sprintf("%9d MB", r.VoterRSS)},
 		row{"last heap, with the used groups", fmt.Sprintf("%9d MB", r.HeapUsed)},
 		row{"last heap, with all groups", fmt.Sprintf("%9d MB", r.HeapAll)}), nil
+}
+
+// A catalogStep is reported unless its name is empty.
+type catalogStep struct {
+	name string
+	do   func(context.Context) error
+}
+
+func (r *catalogRun) steps() []catalogStep {
+	steps := []catalogStep{
+		{"use", r.use}, {"", r.weigh(&r.HeapUsed)}, {"add", r.add}, {"", r.weigh(&r.HeapAll)},
+		{"status", r.get("status")}, {"doctor", r.get("status", "balance")},
+		{"console", r.get("status", "top?by=load&limit=10", "balance", "balance/moves?limit=5", "history?limit=12")},
+	}
+	if r.failures {
+		steps = append(steps, []catalogStep{
+			{"failover", r.killLeader}, {"restart", r.restartLeader},
+			{"new_voter", r.replaceVoter}, {"repair", r.awaitRepair}, {"", r.verify},
+		}...)
+	}
+	return append(steps, []catalogStep{
+		{"backup", r.withFile("BackUpFile")}, {"", r.renew}, {"restore", r.withFile("RestoreFile")}, {"verify", r.verify},
+	}...)
 }
 
 // take runs a step, and returns its seconds.
