@@ -95,6 +95,26 @@ func expectRows(t *testing.T, s *State, now, atCut int64) {
 	}
 }
 
+// The backup may have the key in its former owner, so it must not have it in an object that was created meanwhile.
+func TestHazard494_ANewObjectSavesItsStateBeforeItsFirstKey(t *testing.T) {
+	d := group.DefineObject("t", func() *int { return new(int) })
+	group.GlobalStateIndex(d, "keys", func(key int) int { return key }).Unique()
+	group.Command(d, "add", func(key *int, n int) (int, error) { *key += n; return *key, nil })
+	s := newState(d)
+	s.Name = "g"
+	duringBackup := trial.Leader{Rules: feature.Newest, Cut: 1}
+	for taken := false; !taken; {
+		e, err := s.EvaluateAs(duringBackup, s.Time+2e9, []protocol.Item{{Body: addOne}}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if taken = e.Items > 0; taken && (e.Claims == nil || s.Cut.Number() != 1) {
+			t.Fatalf("the command claims %v, and the object has saved its state for cut %d", e.Claims, s.Cut.Number())
+		}
+		apply(t, s, e.Entry)
+	}
+}
+
 func TestTheCutKeepsItsRows(t *testing.T) {
 	s := withNumbers(t, addMany)
 	beginCut(t, s, 1)

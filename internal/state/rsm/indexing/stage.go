@@ -43,7 +43,9 @@ func (s *Stage) Open() {
 	if len(s.declared) > 0 || s.policy != nil || s.mustAdopt(s.fleet) || s.isUnsure() {
 		d.Indexer = s
 	}
-	if s.policy.HasUnique() { // another object may have given up a key after the backup has read it
+	// Another object may have given up a key after the backup has read it. A new object claims its first keys in the
+	// entry that adopts the policy.
+	if s.policy.HasUnique() || (s.fleet.HasUnique() && s.mustAdopt(s.fleet)) {
 		s.Backup.Eager = true
 	}
 }
