@@ -147,7 +147,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		"with --level model: give each case just these features, separated by commas: "+model.Named.String())
 	f.StringVar(&s.theme, "theme", "",
 		"with --level model: give each case only this theme; for the targets deploys, history, work, "+
-			"indexes, functions and progress")
+			"indexes, functions, progress and points")
 	f.StringVar(&faults, "faults", "all", "allow only these kinds of faults, separated by commas: "+sim.AllFaults.String())
 	f.Int64Var(&s.steps, "steps", 0, "end the faults of a run after this many steps (0: depends on the seed)")
 	f.IntVar(&s.size.Nodes, "nodes", 0, "largest number of nodes (0: depends on the seed)")

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model/functions"
 	"github.com/raftfleet/raftfleet/internal/testing/model/indexes"
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
+	"github.com/raftfleet/raftfleet/internal/testing/model/points"
 	"github.com/raftfleet/raftfleet/internal/testing/model/work"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
@@ -35,6 +36,7 @@ func models(events io.Writer, features model.Features, theme string) (all []driv
 		indexes.New(fleets, indexes.Theme(theme)),
 		functions.New(fleets, theme),
 		functions.NewProgress(fleets, theme),
+		points.New(fleets, points.Theme(theme)),
 	)
 }
 

@@ -33,7 +33,7 @@ var found = map[string][]uint64{
 var (
 	focus model.Features
 	theme = flag.String("theme", "",
-		"give each case of deploys, history, work, indexes, functions or progress only this theme")
+		"give each case of deploys, history, work, indexes, functions, progress or points only this theme")
 	seedCount = flag.Uint64("seeds", 0, "run this many seeds, and do not shrink one that fails")
 )
 

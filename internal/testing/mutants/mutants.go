@@ -104,7 +104,7 @@ func All() []Mutant {
 		contentionMutants, indexDeployMutants, rowFaultMutants, rowStartMutants, scanMutants, slowMutants, outageMutants,
 		copysetMutants, adoptedIndexMutants,
 		fewLinksMutants, subscriberMutants, simulatedSubscriberMutants,
-		runbookMutants, longCutMutants, incrementMutants, rowPatchMutants,
+		runbookMutants, longCutMutants, incrementMutants, rowPatchMutants, pointMutants,
 		restartMutants, homeMutants, usageMutants, spaceMutants, platformMutants, tenantMutants, clientMutants)
 }
 

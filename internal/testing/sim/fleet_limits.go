@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup/series"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -141,6 +142,7 @@ func (l *catalogModel) settingDecided(key, value string) {
 	case strings.HasPrefix(key, "erase/") && (f.plan.Faults&Erase != 0 || f.plan.caseErases):
 	case strings.HasPrefix(key, catalog.UsagePrefix), strings.HasPrefix(key, "index."), key == "ended/wait":
 	case strings.HasPrefix(key, "visit."): // the progress of a new consumer
+	case key == series.SettingKey && f.backupsOf != nil:
 	case key == catalog.DefaultPartnersKey && value != "":
 	case strings.HasPrefix(key, catalog.FollowPrefix) && f.plan.follows:
 	case key == pauseKey && value == "":

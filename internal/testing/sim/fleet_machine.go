@@ -105,6 +105,9 @@ func (m *machine) config() fleet.Config {
 	if p.Log != nil {
 		c.Logger = slog.New(logTo{m.f, slog.NewTextHandler(p.Log, &slog.HandlerOptions{Level: slog.LevelDebug})})
 	}
+	if m.f.backupsOf != nil {
+		c.Backups = m.f.backupsOf(m.f.zoneOf(m.node), m.node.process)
+	}
 	switch {
 	case p.Platform:
 		m.f.platform.adapt(m, &c)

@@ -26,6 +26,8 @@ type restoring struct {
 	complete bool // and that it is complete
 	repeated bool // it is recorded anew, by an attempt that began before the end of an earlier one was committed
 
+	everComplete bool // in a case that checks its own restores
+
 	// of the last attempt
 	by   *node
 	boot uint64
@@ -147,6 +149,7 @@ func (l *catalogModel) restoreDecided(value string) {
 	switch {
 	case r != nil && r.complete && (r.runs || r.repeated):
 		r.repeated = value != ""
+		r.everComplete = r.everComplete || len(l.machine.Restores().Incomplete()) == 0
 	case r == nil || r.complete:
 		f.violate(Restored, "the catalog records a restore, %q, for which nobody asked", value)
 	case value == "":

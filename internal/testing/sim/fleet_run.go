@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 )
 
 // fleetRun is a world with whole nodes.
@@ -41,8 +43,9 @@ type fleetRun struct {
 
 	program   func(*node) []group.Type // in place of the run's own types, see Model
 	couriers  couriers
-	readDelay time.Duration // see delayRead
-	twoBuilds bool          // of that program have run
+	backupsOf func(zone int, x scheduler.Exec) fleet.Backups // nil unless a model sets it
+	readDelay time.Duration                                  // see delayRead
+	twoBuilds bool                                           // of that program have run
 }
 
 // name is a name of groups.

@@ -85,6 +85,7 @@ func (s *rigged) begin(w *world) {
 	f, c := w.newFleet(), s.config
 	s.fleetRun, f.twoBuilds = f, c.OneBuild == nil || !c.OneBuild()
 	f.program = func(n *node) []group.Type { return c.Types(f.zoneOf(n)) }
+	f.backupsOf = c.Backups
 	for _, text := range c.Names {
 		f.names = append(f.names, &name{text: text})
 	}
@@ -125,6 +126,10 @@ func (s *rigged) Elections() int64 { return s.result.Counts["changes of leader"]
 
 func (s *rigged) AwaitApplying() {
 	s.runUntil(s.now+int64(time.Minute), func() bool { return s.catalog.machine.Rewind().Stage != catalog.Freezing })
+}
+
+func (s *rigged) Restoring() bool {
+	return s.restoring != nil && s.restoring.repeated && !s.restoring.everComplete
 }
 
 func (s *rigged) Background(job func(context.Context, rig.Node) bool) {

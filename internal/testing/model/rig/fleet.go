@@ -48,6 +48,8 @@ type Config struct {
 	OneBuild func() bool
 	// RowsOnDisk chooses the seeds that keep even small tables on disk. By default, five of seven do.
 	RowsOnDisk func(seed uint64) bool
+	// Backups returns the settings of a node whenever it starts. Its store must wait only through x.
+	Backups func(zone int, x scheduler.Exec) fleet.Backups
 
 	Traffic
 	Network
@@ -100,6 +102,8 @@ type Fleet interface {
 	Skew() time.Duration
 	// AwaitApplying returns as soon as the catalog has decided that a rewind is no longer freezing its objects.
 	AwaitApplying()
+	// Restoring reports whether the catalog has recorded the fleet's first restore, and not yet its completion.
+	Restoring() bool
 }
 
 // Jobs is the part of a Fleet that runs callers.
