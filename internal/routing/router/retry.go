@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -92,6 +93,7 @@ func (r *Router) AtCatalog(ctx context.Context, request []byte, repeatable bool,
 	if repeatable {
 		ask = r.AskHolder
 	}
+	var last error
 	for tries := 0; ; tries++ {
 		if err := r.Exec.Err(); err != nil {
 			return nil, err
@@ -110,11 +112,14 @@ func (r *Router) AtCatalog(ctx context.Context, request []byte, repeatable bool,
 				}
 			}
 		}
-		if err == nil || !Retriable(err) {
+		if err = withLast(catalog.GroupName, err, last); err == nil || !Retriable(err) {
 			return body, err
 		}
 		if e := r.Backoff(ctx, tries, err); e != nil {
 			return nil, fmt.Errorf("%w; last: %w", e, err)
+		}
+		if !errors.Is(err, context.DeadlineExceeded) {
+			last = err
 		}
 	}
 }

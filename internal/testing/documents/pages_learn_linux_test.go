@@ -37,6 +37,9 @@ var learnPages = part{
 			"go run ./cmd/fleetchaos --for 30m", "go test -tags powerfail ./internal/testing/powerfail", ".ci/kubernetes",
 			"cd internal/testing/browser && RAFTFLEET_INTEGRATION=1 go test .", "go run ./cmd/fleetbench churn",
 			"go test ./internal/cluster/backup -run TestScheduleProperties -for 15m -timeout 0",
+			"go test ./internal/cluster/backup/series -run SeriesProperties -seeds 1000",
+			"RAFTFLEET_INTEGRATION=1 go test ./cmd/fleetctl -run DisasterDrill -v -timeout 1h -drill-rounds 20 " +
+				"-drill-faults writer,deploy,outage",
 			"go test -tags npm ./internal/testing/typescript",
 			"RAFTFLEET_INTEGRATION=1 go test ./fleet/fleets3 ./cmd/fleetctl",
 		},
