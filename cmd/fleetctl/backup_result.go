@@ -83,7 +83,7 @@ func describeRestored(done *view.Restored, o view.RestoreOptions) string {
 	text += textIf(o.PauseEffects && !o.DryRun, "; their effects are paused until fleetctl backup resume-effects")
 	if done.StillPaused > 0 && !o.PauseEffects {
 		text += "; the effects of " + plural(done.StillPaused, "group") +
-			" were paused in the backup, and stay paused until fleetctl backup resume-effects"
+			" were paused before, and stay paused until fleetctl backup resume-effects"
 	}
 	if done.OverdueTimers+done.PendingEffects == 0 {
 		return text

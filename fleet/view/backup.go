@@ -113,11 +113,12 @@ type Restored struct {
 	Unindexed string `json:"unindexed,omitempty"`
 	// OverdueTimers counts the timers whose time is over, which fire as soon as the restore is complete. PendingEffects
 	// counts the effects and the batches of consumers that run then, unless they are paused, but not those that the timers
-	// will start. All of this work may have been done since the backup. Both cover the groups that Groups counts.
+	// will start. All of this work may have been done since the backup. Both cover the groups that Groups counts,
+	// and those that an interrupted attempt has added.
 	OverdueTimers  int `json:"overdue_timers,omitempty"`
 	PendingEffects int `json:"pending_effects,omitempty"`
 	// StillPaused counts the restored groups whose effects were paused when the backup was made. They are paused again,
-	// as with [RestoreOptions.PauseEffects].
+	// as with [RestoreOptions.PauseEffects]. It also counts those that an interrupted attempt has paused.
 	StillPaused int `json:"still_paused,omitempty"`
 }
 

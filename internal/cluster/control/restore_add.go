@@ -88,12 +88,9 @@ func (a *restoreAdder) mayPlant(g *backup.Group) bool {
 // noteOutcome takes the outcome of adding a group, and returns it as a backup.Target does.
 func (a *restoreAdder) noteOutcome(ctx context.Context, g *backup.Group, work rsm.DueWork, err error) error {
 	o := &a.options
-	if err == nil {
-		a.due.add(work)
-	}
 	isThere := err == nil || errors.Is(err, backup.ErrAlready)
 	if isThere {
-		a.due.countPause(g)
+		a.count(g, work, err == nil)
 	}
 	if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
 		return a.left.add(backup.ErrAlready, cmp.Or(o.As, g.Name))
@@ -104,6 +101,21 @@ func (a *restoreAdder) noteOutcome(ctx context.Context, g *backup.Group, work rs
 		}
 	}
 	return err
+}
+
+// count adds a group to the result. One that an interrupted attempt has added begins its work only now, too.
+func (a *restoreAdder) count(g *backup.Group, work rsm.DueWork, added bool) {
+	var waits, paused bool
+	if c := a.Catalog.Load(); c != nil {
+		if record, ok := c.Group(cmp.Or(a.options.As, g.Name)); ok {
+			restores := c.Restores()
+			waits, paused = restores.KeepWaiting(record.ID, record), restores.Pause(record)
+		}
+	}
+	if added || waits {
+		a.due.add(work)
+	}
+	a.due.countPause(g, paused && !a.options.PauseEffects)
 }
 
 // addNames adds groups that nobody had used. They come last, since the backup may also have a state for such a name.

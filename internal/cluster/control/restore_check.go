@@ -48,7 +48,7 @@ func (k *restoreCheck) look(_ context.Context, g *backup.Group, state io.Reader)
 		return err
 	}
 	k.due.add(work)
-	k.due.countPause(g)
+	k.due.countPause(g, false)
 	if k.keys == nil {
 		return nil
 	}

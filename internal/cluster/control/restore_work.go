@@ -25,8 +25,9 @@ func (t *workTally) add(work rsm.DueWork) {
 	t.effects.Add(int64(work.Effects))
 }
 
-func (t *workTally) countPause(g *backup.Group) {
-	if g.EffectsPaused && !g.Kept {
+// countPause counts a group that is paused in the backup, or by an earlier attempt.
+func (t *workTally) countPause(g *backup.Group, earlier bool) {
+	if (g.EffectsPaused || earlier) && !g.Kept {
 		t.paused.Add(1)
 	}
 }

@@ -157,3 +157,17 @@ func TestHazard488_PlantedGroupsWaitForTheirRestore(t *testing.T) {
 		r.expect(t, f.Node(0), "idle3", 100)
 	})
 }
+
+func TestAResumedRestoreReportsOnTheGroupsOfItsFirstAttempt(t *testing.T) {
+	withRelays(t, func(t *testing.T, r *relays) {
+		n := fleettest.Start(t, 1, r.typ).Node(0)
+		truncated := bytes.NewReader(r.file[:len(r.file)-20])
+		if _, err := n.Restore(t.Context(), truncated, view.RestoreOptions{PauseEffects: true}); err == nil {
+			t.Fatal("a truncated backup was restored")
+		}
+		done := restored(t, n, view.RestoreOptions{}, r.file)
+		if done.Groups != 0 || done.OverdueTimers != 1 || done.PendingEffects != 1 || done.StillPaused != done.Already {
+			t.Errorf("the second attempt: %+v", done)
+		}
+	})
+}
