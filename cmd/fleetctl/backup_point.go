@@ -29,8 +29,9 @@ const pointHelp = "\n\n" +
 
 // pointChoice says which point of a continuous backup a command wants.
 type pointChoice struct {
-	at     time.Time
-	series string
+	at       time.Time
+	relative bool // at was given as a duration
+	series   string
 	// restore is set by the command of that name, which keeps the point of an interrupted restore.
 	restore *view.RestoreOptions
 	// checksAll is set by verify, which also reports damage that this point does not suffer from.
@@ -38,7 +39,11 @@ type pointChoice struct {
 }
 
 func pointFlags(cmd *cobra.Command, c *pointChoice) {
-	timeFlag(cmd, &c.at, "at", "use the newest point of a continuous backup that had ended at")
+	cmd.Flags().Func("at", "use the newest point of a continuous backup that had ended at"+timeUsage,
+		func(text string) (err error) {
+			c.at, c.relative, err = parseMoment(text)
+			return err
+		})
 	cmd.Flags().StringVar(&c.series, "series", "",
 		"use this series, if several fleets have continuous backups in one place")
 }
@@ -47,9 +52,23 @@ func pointFlags(cmd *cobra.Command, c *pointChoice) {
 type place struct {
 	path   string // ends with a separator
 	series []*series.Listing
-	// newestFull is the name of the newest full backup whose name has its time, or "".
-	newestFull string
-	fullTime   time.Time
+	others []string // the names of the backups that belong to no series
+}
+
+// newestOther returns the newest backup of a place that belongs to no series, and when it began.
+func (s *storage) newestOther(in *place) (path string, began time.Time) {
+	for _, name := range in.others {
+		made, named := backup.TimeInName(name)
+		if !named {
+			if head, err := backup.ReadHead(s, in.path+name); err == nil && !head.Partial {
+				made = head.Created
+			}
+		}
+		if made.After(began) {
+			path, began = in.path+name, made
+		}
+	}
+	return path, began
 }
 
 // placeAt lists a directory or an S3 prefix. It returns nil for the path of a file.
@@ -70,8 +89,8 @@ func (s *storage) placeAt(path string) (*place, error) {
 	sizes, err := store.List(s.ctx)
 	p := &place{path: path, series: series.Split(sizes)}
 	for name := range sizes {
-		if made, ok := backup.TimeInName(name); ok && strings.HasSuffix(name, ".backup") && made.After(p.fullTime) {
-			p.newestFull, p.fullTime = name, made
+		if strings.HasSuffix(name, ".backup") {
+			p.others = append(p.others, name)
 		}
 	}
 	return p, err
@@ -93,6 +112,8 @@ type chosenPoint struct {
 	in      *place
 	listing *series.Listing
 	chain   []series.File
+	// continued says that an incomplete restore has chosen the point.
+	continued bool
 
 	mu      sync.Mutex
 	checked map[string]error // by path
@@ -100,6 +121,9 @@ type chosenPoint struct {
 
 // pointFiles returns the paths of a point's files, the newest first, or nil if the arguments name no continuous backup.
 func (s *storage) pointFiles(given []string) (paths []string, err error) {
+	if s.point != nil && s.point.chain != nil {
+		return s.point.paths(), nil
+	}
 	if len(given) == 1 {
 		s.point, err = s.choosePoint(given[0])
 	}
@@ -163,10 +187,15 @@ func (s *storage) choosePoint(path string) (*chosenPoint, error) {
 	if err != nil {
 		return nil, failure(err.Error(), "give a later time, or an older full backup", httpapi.KindNotFound)
 	}
-	// While a continuous backup runs, it is at most an interval older than a full backup.
-	if !s.choice.chooses() && in.fullTime.After(f.End.Add(time.Minute)) {
-		return nil, usagef("name that file, or give --series "+l.Series+" to use the point",
-			"the newest point ended at %s, and the full backup %s is newer", exactTime(f.End), in.path+in.newestFull)
+	if !s.choice.chooses() {
+		// While a continuous backup runs, it is at most an interval older than another backup.
+		switch other, began := s.newestOther(in); {
+		case began.After(f.End.Add(time.Minute)):
+			return nil, usagef("name that file, or give --series "+l.Series+" to use the point",
+				"the newest point ended at %s, and the backup %s is newer", exactTime(f.End), other)
+		case began.After(f.Start):
+			s.app.warn("the backup %s is newer than the newest point: name that file to use it", other)
+		}
 	}
 	return &chosenPoint{File: f, in: in, listing: l}, nil
 }
@@ -211,17 +240,25 @@ func (s *storage) interruptedPoint(in *place) (*chosenPoint, error) {
 			if !found || !repeats(s.choice.restore, r) {
 				continue
 			}
-			wanted, _ := l.At(s.choice.at, nil)
-			if (!s.choice.at.IsZero() && wanted.ID != f.ID) || (s.choice.series != "" && s.choice.series != l.Series) {
+			if !s.choice.mayHaveChosen(l, f) {
 				return nil, failure(
 					fmt.Sprintf("an incomplete restore of these groups uses point %s, and your flags choose another", f.ID),
 					"leave out --at and --series to continue that restore, or end it with fleetctl backup accept", httpapi.KindRefused)
 			}
 			fmt.Fprintln(s.app.errs, "continuing an incomplete restore")
-			return &chosenPoint{File: f, in: in, listing: l}, nil
+			return &chosenPoint{File: f, in: in, listing: l, continued: true}, nil
 		}
 	}
 	return nil, nil
+}
+
+// mayHaveChosen reports whether an earlier command with the same flags can have chosen a point.
+func (c pointChoice) mayHaveChosen(l *series.Listing, point series.File) bool {
+	if c.series != "" && c.series != l.Series {
+		return false
+	}
+	now, _ := l.At(c.at, nil)
+	return c.at.IsZero() || now.ID == point.ID || (c.relative && c.at.After(point.End))
 }
 
 // repeats reports whether some options select the groups of an incomplete restore.
@@ -345,7 +382,39 @@ func (s *storage) nameIntactPoint(err error) error {
 	} else if found {
 		remedy = fmt.Sprintf("the newest intact point before it is %s: give --at %s", intact.ID, exactTime(intact.End))
 	}
+	if found && p.continued {
+		remedy = "start over in an empty fleet, or without the groups of this restore; " + remedy
+	}
 	return failure(err.Error(), remedy, httpapi.KindUnhealthy)
+}
+
+// seriesDamage returns an error if any point of the chosen series lacks a file, or needs a damaged one.
+func (s *storage) seriesDamage() error {
+	if s.point == nil {
+		return usagef("give its directory or S3 prefix", "--all-points is for a continuous backup")
+	}
+	l := s.point.listing
+	var flaws []string
+	for _, f := range l.Files {
+		if f.Kind == series.Mark {
+			continue
+		}
+		switch err := s.damage(f); {
+		case errors.Is(err, fs.ErrNotExist): // it has expired since the listing
+		case isLostFile(err):
+			flaws = append(flaws, err.Error())
+		case err != nil:
+			return err
+		}
+	}
+	if broken := windowOf(l).Broken; broken > 0 {
+		flaws = append(flaws, "files of "+plural(broken, "point")+" are missing")
+	}
+	if flaws == nil {
+		return nil
+	}
+	return failure("other points cannot be restored: "+firstOf(flaws, 5),
+		"check the storage; verify --at TIME checks the point of one time", httpapi.KindUnhealthy)
 }
 
 // fileToInspect returns the newest file of the backup or point at a path.

@@ -17,6 +17,8 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup/series"
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
 
@@ -101,6 +103,11 @@ func TestHazard490_ChoosingAPoint(t *testing.T) {
 	testbed.NoErrors(t, os.WriteFile(newer, nil, 0o600))
 	s.backup(exitUsage, newer+" is newer", "restore", dir)
 	testbed.NoErrors(t, os.Remove(newer))
+	var final bytes.Buffer
+	testbed.NoErrors(t, backup.WriteList(&final, backup.Head{ID: first.ID, Created: first.End.Add(time.Hour)}, nil))
+	testbed.NoErrors(t, os.WriteFile(filepath.Join(dir, "final.backup"), final.Bytes(), 0o600))
+	s.backup(exitUsage, "final.backup is newer", "verify", dir)
+	testbed.NoErrors(t, os.Remove(filepath.Join(dir, "final.backup")))
 
 	writeSeries(t, fleet.Backups{Dir: dir})
 	s.backup(exitUsage, "choose one with --series", "restore", dir)
@@ -113,9 +120,10 @@ func TestADamagedPointNamesTheNewestIntactOne(t *testing.T) {
 	testbed.NoErrors(t, err)
 	public, err := fleetage.ParseRecipients([]byte(key.Recipient().String()))
 	testbed.NoErrors(t, err, os.WriteFile(private, []byte(key.String()), 0o600))
+	s.useEmptyFleet(t)
 	b := fleet.Backups{Dir: dir, Encrypter: public}
 	writeSeries(t, b)
-	s.backup(0, "3 groups can be restored", "verify", dir)
+	s.backup(0, "3 groups can be restored", "verify", dir, "--all-points")
 	s.backup(0, "3 groups can be restored", "verify", dir, "--identity", private)
 	s.backup(exitUsage, "--identity", "restore", dir)
 
@@ -131,9 +139,10 @@ func TestADamagedPointNamesTheNewestIntactOne(t *testing.T) {
 	testbed.NoErrors(t, err)
 	flipped := []byte(string(content))
 	flipped[len(flipped)-10]++
-	for _, damage := range []func() error{
+	for i, damage := range []func() error{
 		func() error { return os.WriteFile(path, flipped, 0o600) },
 		func() error { return os.WriteFile(path, content[:len(content)/2], 0o600) },
+		func() error { return os.WriteFile(path, content[:60], 0o600) }, // within its head
 		func() error { return os.WriteFile(path, nil, 0o600) },
 		func() error { return os.Remove(path) },
 	} {
@@ -141,10 +150,34 @@ func TestADamagedPointNamesTheNewestIntactOne(t *testing.T) {
 		remedy := "is " + intact.ID + ": give --at " + exactTime(intact.End)
 		s.backup(exitUnhealthy, remedy, "verify", dir)
 		s.backup(exitUnhealthy, remedy, "verify", dir, "--identity", private)
-		if _, err := os.Stat(path); err != nil {
+		if i > 0 { // the first damage hits only the envelope, which a restore does not need
 			s.backup(exitUnhealthy, remedy, "restore", dir, "--identity", private)
 		}
+		if _, err := os.Stat(path); i > 0 && err == nil {
+			s.backup(exitUnhealthy, remedy, "restore", path, "--identity", private)
+		}
+		s.backup(0, "can be restored", "verify", dir, "--at", exactTime(intact.End))
+		s.backup(exitUnhealthy, "other points cannot", "verify", dir, "--at", exactTime(intact.End), "--all-points")
 	}
-	s.useEmptyFleet(t)
+	testbed.NoErrors(t, os.WriteFile(path, content[:len(content)/2], 0o600))
+	s.backup(0, "warning: the newest intact point", "restore", dir, "--identity", private, "--partial", "--dry-run")
 	s.backup(0, "groups restored", "restore", dir, "--identity", private, "--at", exactTime(intact.End))
+}
+
+func TestARepeatedRestoreMayGiveTheSameDuration(t *testing.T) {
+	noon := time.Date(2026, 12, 29, 12, 0, 0, 0, time.UTC)
+	l := new(series.Listing)
+	for i, id := range []string{"older", "interrupted", "newer"} {
+		l.Files = append(l.Files, series.File{Kind: series.Point, ID: id, End: noon.Add(time.Duration(i-1) * time.Minute)})
+	}
+	for choice, want := range map[pointChoice]bool{
+		{at: noon.Add(time.Second)}:                  true,
+		{at: noon.Add(time.Hour)}:                    false,
+		{at: noon.Add(time.Hour), relative: true}:    true,
+		{at: noon.Add(-time.Second), relative: true}: false,
+	} {
+		if got := choice.mayHaveChosen(l, l.Files[1]); got != want {
+			t.Errorf("%+v: %t", choice, got)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -83,6 +84,7 @@ func newBackupInspect(a *app) *cobra.Command {
 
 func newBackupVerify(a *app) *cobra.Command {
 	var identity string
+	var allPoints bool
 	choice := pointChoice{checksAll: true}
 	cmd := &cobra.Command{
 		Use:   "verify FILE...",
@@ -122,9 +124,14 @@ func newBackupVerify(a *app) *cobra.Command {
 				return failure(unconfirmed(found.Unconfirmed), "prefer another backup; this one can still be restored", httpapi.KindUnhealthy)
 			}
 			a.warnIfUnconfirmed(found.Unconfirmed)
+			if err == nil && allPoints {
+				return in.seriesDamage()
+			}
 			return in.suggestOlder(err)
 		},
 	}
+	cmd.Flags().BoolVar(&allPoints, "all-points", false,
+		"also verify the checksums of all other points of a continuous backup")
 	identityFlag(cmd, &identity)
 	pointFlags(cmd, &choice)
 	return cmd
@@ -136,6 +143,7 @@ type verified struct {
 	checked bool  // see backup.Verdict
 	unused  int   // of the groups
 	bytes   int64 // that were read
+	files   int   // that a restore needs, from the newest
 }
 
 // verify reads all states of a backup, and finds its files. It calls each with the name of each selected group, one at a time.
@@ -160,7 +168,7 @@ func verify(in *storage, given []string, selected view.Selection, each func(name
 			_, err := io.Copy(io.Discard, state)
 			return err
 		})
-		found.checked, found.bytes = chain.Head.Verdict.Checked, read.Load()
+		found.checked, found.bytes, found.files = chain.Head.Verdict.Checked, read.Load(), 1+chain.Older
 	}
 	return files, found, backupError(err)
 }
@@ -220,12 +228,19 @@ func newBackupRestore(a *app) *cobra.Command {
 			if err != nil {
 				return in.suggestOlder(err)
 			}
-			if err := flaws(&found.Restored, "use another backup, or restore the others with --partial"); err != nil && !o.Partial {
-				return in.suggestOlder(err)
+			files = files[:found.files]
+			if err := flaws(&found.Restored, "use another backup, or restore the others with --partial"); err != nil {
+				if !o.Partial {
+					return in.suggestOlder(err)
+				}
+				in.warnOfPartial(err, found.Groups)
 			}
 			a.warnIfUnconfirmed(found.Unconfirmed)
 			if found.Groups == 0 && !o.All() {
 				return failure("the backup has no such group", "see fleetctl backup inspect "+quote.Operand(files[0]), httpapi.KindNotFound)
+			}
+			if found.Groups == 0 && in.point != nil {
+				a.warn("the fleet had no groups at that point: choose an earlier one with --at")
 			}
 			if _, err := a.client(); err != nil { // both functions below use it
 				return err
@@ -236,7 +251,7 @@ func newBackupRestore(a *app) *cobra.Command {
 			all := in.join(files)
 			defer all.Close()
 			progress := &restoreProgress{options: o, backup: found, began: time.Now()}
-			upload := io.TeeReader(all, &progress.sent)
+			upload := &failingReader{Reader: io.TeeReader(all, &progress.sent)}
 			line := func() string { return progress.ask(cmd.Context(), a) }
 			var done view.Restored
 			refused := false
@@ -246,6 +261,11 @@ func newBackupRestore(a *app) *cobra.Command {
 					if o.DryRun && !o.AllowDuplicates && httpapi.KindOf(err) == httpapi.KindRefused {
 						done, err = listRefusedKeys(ctx, c, in.join(files), o, err)
 						refused = err == nil
+					}
+					if unread := upload.failure.Load(); err != nil && unread != nil {
+						return httpapi.NewError(httpapi.KindUnavailable,
+							"repeat the command: it continues with the groups that are missing",
+							fmt.Errorf("the backup could not be read a second time: %w", *unread))
 					}
 					if httpapi.KindOf(err) == httpapi.KindUnknownOutcome {
 						return httpapi.NewError(httpapi.KindUnknownOutcome, "repeat the command, through any node: it continues with the groups that are missing", err)
@@ -271,6 +291,28 @@ func newBackupRestore(a *app) *cobra.Command {
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "restore the intact groups even if others are damaged or missing")
 	cmd.Flags().BoolVar(&o.PauseEffects, "pause-effects", false, "pause the effects of the restored groups until backup resume-effects; use this for rehearsals")
 	return cmd
+}
+
+// warnOfPartial says what a restore with --partial leaves out.
+func (s *storage) warnOfPartial(flaws error, intact int) {
+	s.app.warn("only %s can be restored: %v", plural(intact, "group"), flaws)
+	if better, ok := errors.AsType[*httpapi.Error](s.suggestOlder(flaws)); ok && s.point != nil {
+		s.app.warn("%s", better.Remedy)
+	}
+}
+
+// A failingReader keeps its error, which an HTTP client would report as one of the connection.
+type failingReader struct {
+	io.Reader
+	failure atomic.Pointer[error]
+}
+
+func (r *failingReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		r.failure.CompareAndSwap(nil, &err)
+	}
+	return n, err
 }
 
 func newBackupAccept(a *app) *cobra.Command {

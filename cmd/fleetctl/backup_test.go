@@ -88,8 +88,9 @@ func TestBackupIsIncomplete(t *testing.T) {
 	if code, _, errs := s.run("backup", "restore", file); code != exitUnhealthy || !strings.Contains(errs, "could not be read when the backup was made: stock") {
 		t.Errorf("%d %s", code, errs)
 	}
-	if out := s.ok("backup", "restore", file, "--partial"); out != "1 group restored\n" {
-		t.Error(out)
+	code, out, errs := s.run("backup", "restore", file, "--partial")
+	if code != 0 || out != "1 group restored\n" || !strings.Contains(errs, "warning: only 1 group can be restored") {
+		t.Errorf("%d %s %s", code, out, errs)
 	}
 
 	// If the node gives up, no file is left.

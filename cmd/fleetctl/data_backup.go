@@ -30,11 +30,14 @@ func (a *app) backupSource(ctx context.Context, f *dataFlags) (relation.Source, 
 	if f.asStored {
 		source = source.AsStored()
 	}
-	return explainedBackup{source}, nil
+	return explainedBackup{source, in}, nil
 }
 
 // explainedBackup gives the errors of scans their exit codes and remedies.
-type explainedBackup struct{ *backupsource.Source }
+type explainedBackup struct {
+	*backupsource.Source
+	in *storage
+}
 
 func (e explainedBackup) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
 	return func(yield func(relation.Batch, error) bool) {
@@ -44,7 +47,7 @@ func (e explainedBackup) Scan(ctx context.Context, s relation.Scan) iter.Seq2[re
 			} else if errors.Is(err, backupsource.ErrOtherVersion) {
 				err = httpapi.NewError(httpapi.KindRefused, "add --as-stored to see the data as it is stored, with its version, or restore the backup and query that fleet", err)
 			}
-			if !yield(b, err) {
+			if !yield(b, e.in.suggestOlder(err)) {
 				return
 			}
 		}

@@ -22,14 +22,23 @@ import (
 
 // timeFlag adds a flag for a time of the past. A duration is resolved once, so that all requests of a command use the same time.
 func timeFlag(cmd *cobra.Command, t *time.Time, name, usage string) {
-	cmd.Flags().Func(name, usage+" this `time`, such as 2026-12-29T09:30:00Z, or 10m for that long ago", func(text string) (err error) {
-		if ago, notDuration := parseSpan(text); notDuration == nil && ago >= 0 {
-			*t = time.Now().Add(-ago).UTC()
-		} else if *t, err = time.Parse(time.RFC3339, text); err != nil || t.Unix() < 0 {
-			return errors.New("want a time with its zone, such as 2026-12-29T09:30:00Z, or a duration such as 10m")
-		}
-		return nil
+	cmd.Flags().Func(name, usage+timeUsage, func(text string) (err error) {
+		*t, _, err = parseMoment(text)
+		return err
 	})
+}
+
+const timeUsage = " this `time`, such as 2026-12-29T09:30:00Z, or 10m for that long ago"
+
+// parseMoment reads a time, or a duration for that long ago.
+func parseMoment(text string) (t time.Time, relative bool, err error) {
+	if ago, err := parseSpan(text); err == nil && ago >= 0 {
+		return time.Now().Add(-ago).UTC(), true, nil
+	}
+	if t, err = time.Parse(time.RFC3339, text); err != nil || t.Unix() < 0 {
+		return t, false, errors.New("want a time with its zone, such as 2026-12-29T09:30:00Z, or a duration such as 10m")
+	}
+	return t, false, nil
 }
 
 // parseSpan is time.ParseDuration, and also reads whole days, such as 7d.

@@ -1,7 +1,8 @@
 // Package fleetage encrypts backups with age. Writing needs only public keys. Only programs that import it link age.
 //
 // The states of groups are encrypted. What rotation and incremental backups need stays readable: the time, fleet and node of the backup,
-// the names, types, sizes and configurations of the groups, and hashes of the states that have at least 1 MiB.
+// the names, types, sizes and configurations of the groups, and hashes of the public keys and of
+// the states that have at least 1 MiB.
 //
 // # Tasks
 //
@@ -12,9 +13,12 @@ package fleetage
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -82,7 +86,18 @@ func parse[Key any](text []byte, parseLine func(io.Reader) ([]Key, error), want 
 
 // Encrypt calls write, which writes one backup, and writes that to w encrypted.
 func (r *Recipients) Encrypt(w io.Writer, write func(io.Writer) error) error {
-	return backup.Encrypt(w, r.seal, write)
+	return backup.Encrypt(w, r.seal, r.fingerprint(), write)
+}
+
+// fingerprint does not depend on the order of the keys.
+func (r *Recipients) fingerprint() string {
+	var keys []string
+	for _, key := range r.keys {
+		keys = append(keys, fmt.Sprint(key))
+	}
+	slices.Sort(keys)
+	sum := sha256.Sum256([]byte(strings.Join(keys, " ")))
+	return hex.EncodeToString(sum[:8])
 }
 
 func (r *Recipients) seal(plain []byte) ([]byte, error) {

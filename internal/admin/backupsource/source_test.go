@@ -293,7 +293,7 @@ func TestAnEnvelopeHidesTheTables(t *testing.T) {
 	head := backup.Head{ID: "0123456789abcdef", Program: &backup.Program{Tables: []relation.Table{{Name: "secret"}}}}
 	same := func(b []byte) ([]byte, error) { return b, nil }
 	var sealed, large bytes.Buffer
-	must(t, backup.Encrypt(&sealed, same, func(w io.Writer) error { return backup.WriteList(w, head, nil) }))
+	must(t, backup.Encrypt(&sealed, same, "", func(w io.Writer) error { return backup.WriteList(w, head, nil) }))
 	outer, _, err := backup.ReadList(bytes.NewReader(sealed.Bytes()))
 	must(t, err)
 	inner, _, err := backup.ReadList(backup.Decrypt(&sealed, same))

@@ -17,6 +17,8 @@ type Chain struct {
 	Head Head
 	// TempDir is where the changed chunks and rows of large states wait for their base. Default: os.TempDir.
 	TempDir string
+	// Older counts the files after the newest one that have been needed so far.
+	Older int
 
 	from    *bufio.Reader
 	present *Reader
@@ -147,6 +149,7 @@ func (c *Chain) nextFile() error {
 		return fmt.Errorf("backup %s is based on no other, and has not all groups: %w", from.ID, ErrDamaged)
 	}
 	next, err := c.newReader()
+	c.ended = err != nil // a stream that is decrypted or joined would repeat its error forever
 	lacking := "some"
 	if c.list.complete {
 		lacking = strconv.Itoa(len(c.wanted))
@@ -162,6 +165,7 @@ func (c *Chain) nextFile() error {
 			lacking, from.Base.ID, from.Base.Created.Format(TimeFormat), next.Head.ID, ErrNoBase)
 	}
 	c.present = next
+	c.Older++
 	return nil
 }
 

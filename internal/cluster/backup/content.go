@@ -70,6 +70,8 @@ type Head struct {
 	// A sparse backup leaves it out if its base has the same ProgramSum, see FindProgram.
 	Program    *Program `json:"program,omitempty"`
 	ProgramSum string   `json:"program_sum,omitempty"`
+	// Keys identifies the public keys in the envelope of an encrypted backup. Release 7 does not write it.
+	Keys string `json:"keys,omitempty"`
 	// Excerpt marks what WriteExcerpt has written: its sender has more of the list.
 	Excerpt bool `json:"excerpt,omitempty"`
 

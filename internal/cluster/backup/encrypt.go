@@ -2,12 +2,14 @@ package backup
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 )
 
@@ -21,11 +23,12 @@ const maxSealed = 1 << 20
 type Cipher func([]byte) ([]byte, error)
 
 // Encrypt calls write, which writes one backup, and writes that encrypted. ReadList and ReadBase need no key for the result.
-func Encrypt(to io.Writer, seal Cipher, write func(io.Writer) error) error {
+// keys becomes Head.Keys.
+func Encrypt(to io.Writer, seal Cipher, keys string, write func(io.Writer) error) error {
 	plain, w := io.Pipe()
 	done := make(chan error)
 	go func() {
-		err := encrypt(to, seal, plain)
+		err := encrypt(to, seal, keys, plain)
 		plain.CloseWithError(err)
 		done <- err
 	}()
@@ -34,13 +37,28 @@ func Encrypt(to io.Writer, seal Cipher, write func(io.Writer) error) error {
 	return cmp.Or(err, <-done)
 }
 
+// KeysOf returns Head.Keys of the backups that an encrypter writes.
+func KeysOf(e view.BackupEncrypter) (string, error) {
+	var sample bytes.Buffer
+	if err := e.Encrypt(&sample, func(w io.Writer) error { return WriteList(w, Head{ID: zeroID}, nil) }); err != nil {
+		return "", err
+	}
+	r, err := NewReader(&sample)
+	if err != nil {
+		return "", err
+	}
+	return r.Head.Keys, nil
+}
+
 // encrypt seals each block by itself, so that damage costs no more groups than without encryption.
-func encrypt(to io.Writer, seal Cipher, plain io.Reader) error {
+func encrypt(to io.Writer, seal Cipher, keys string, plain io.Reader) error {
 	r, err := NewReader(plain)
 	if err != nil {
 		return err
 	}
-	w, err := newWriter(to, r.Head, cmp.Or(envelopes[r.format], formatEncrypted))
+	head := r.Head
+	head.Keys = keys
+	w, err := newWriter(to, head, cmp.Or(envelopes[r.format], formatEncrypted))
 	if err != nil {
 		return err
 	}

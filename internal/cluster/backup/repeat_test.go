@@ -50,7 +50,7 @@ func TestAWriterStartsOverWhileItHoldsItsBytes(t *testing.T) {
 			t.Fatal(err)
 		}
 		var sealed bytes.Buffer
-		err = backup.Encrypt(&sealed, func(b []byte) ([]byte, error) { return b, nil }, func(to io.Writer) error {
+		err = backup.Encrypt(&sealed, func(b []byte) ([]byte, error) { return b, nil }, "", func(to io.Writer) error {
 			_, err := to.Write(file.Bytes())
 			return err
 		})

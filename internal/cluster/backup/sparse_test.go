@@ -192,7 +192,8 @@ func TestEarlierReleasesRefuseLinksAndTheirEnvelopes(t *testing.T) {
 	same := func(b []byte) ([]byte, error) { return b, nil }
 	for i, file := range c.files {
 		var sealed bytes.Buffer
-		if err := backup.Encrypt(&sealed, same, func(w io.Writer) error { _, err := w.Write(file); return err }); err != nil {
+		write := func(w io.Writer) error { _, err := w.Write(file); return err }
+		if err := backup.Encrypt(&sealed, same, "", write); err != nil {
 			t.Fatal(err)
 		}
 		if !bytes.Contains(file, fmt.Append(nil, "format 000", 4+i)) ||

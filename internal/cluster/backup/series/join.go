@@ -2,9 +2,13 @@ package series
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"sync"
+
+	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 )
 
 // A reader fetches the first prefetchBytes of the next prefetchFiles in the background. Most increments are smaller,
@@ -51,11 +55,24 @@ func (j *joined) fetch(name string) fetched {
 		return fetched{err: err}
 	}
 	first, err := io.ReadAll(io.LimitReader(file, prefetchBytes))
+	if err == nil {
+		err = checkStart(name, first)
+	}
 	if err != nil || len(first) < prefetchBytes {
 		file.Close()
 		return fetched{Reader: bytes.NewReader(first), err: err}
 	}
 	return fetched{Reader: io.MultiReader(bytes.NewReader(first), file), file: file}
+}
+
+// checkStart fails if a file of a series is not the backup that its name promises. A reader of the joined files would
+// take the next one in place of an empty file, and so restore an older point.
+func checkStart(name string, content []byte) error {
+	f, inSeries := Parse(filepath.Base(name))
+	if line, _, _ := bytes.Cut(content, []byte("\n")); inSeries && !bytes.HasSuffix(line, []byte(f.ID)) {
+		return fmt.Errorf("%s: %w: it does not begin like backup %s", name, backup.ErrDamaged, f.ID)
+	}
+	return nil
 }
 
 func (j *joined) Read(p []byte) (n int, err error) {

@@ -70,6 +70,16 @@ func (l *Listing) Whole(f File) bool {
 	return has && l.lacks[f.ID] == ""
 }
 
+// brokenBetween counts the points that started between two times, and lack a file.
+func (l *Listing) brokenBetween(from, to time.Time) (count int) {
+	for _, f := range l.Points() {
+		if f.Start.After(from) && f.Start.Before(to) && !l.Whole(f) {
+			count++
+		}
+	}
+	return count
+}
+
 // Chain returns the files that a restore reads, the newest first. The error is fs.ErrNotExist if one is missing.
 func (l *Listing) Chain(f File) (chain []File, err error) {
 	if !l.Whole(f) {

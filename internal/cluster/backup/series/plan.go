@@ -107,6 +107,13 @@ type plan struct {
 	flaw      string // why the last increment is no point
 	unremoved error
 	strays    []string // other series that nobody writes any more
+	loss      loss
+}
+
+// A loss is what the listings have shown of files that were deleted or cut short while points needed them.
+type loss struct {
+	points  int    // of the window that lacked a file in the last listing
+	noticed moment // the start of the last survey that found a further loss, or zero
 }
 
 // A task is one file to write.
@@ -295,6 +302,12 @@ func (p *plan) observe(s *survey, all []*Listing) (expired []File) {
 	if broken {
 		p.chain = nil
 	}
+	// The parent of a later point may have been stored while the listing ran.
+	points := own.brokenBetween(s.began.wall.Add(-p.window), s.began.wall)
+	if broken || points > p.loss.points {
+		p.loss.noticed = s.began
+	}
+	p.loss.points = points
 	if p.pending != nil && isLost(p.pending.files[0]) {
 		p.pending = nil
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
+// lossShown is how long lost files are a problem. The writer starts a new base at once, but cannot remove the cause.
+const lossShown = time.Hour
+
 // lateAfter returns the age from which the newest point is a problem. It allows for a change of the writer.
 func lateAfter(interval time.Duration) time.Duration { return time.Minute + 3*interval }
 
@@ -68,6 +71,9 @@ func (r record) problems(now time.Time, gone bool) []view.Problem {
 	case gone:
 		reason += ": node " + r.Name + " wrote it and is gone"
 		remedy = "start that node, or give --backup-continuous and --backup-dir to another one"
+	case now.Sub(r.Renewed) > silentAfter:
+		reason += ": node " + r.Name + " no longer reports on it"
+		remedy = "check that node " + r.Name + " still has --backup-continuous, and reaches the catalog's leader"
 	case r.Obstacle != "":
 		reason += ": " + r.Obstacle
 	default:
@@ -85,6 +91,10 @@ func (p *plan) problems(now moment, node, location string) (all []view.Problem) 
 		add("backup_failed",
 			fmt.Sprintf("the continuous backup gets no new base, so a restore reads more and more: %v", p.base.err),
 			"make sure that node "+node+" can write large files to "+location+"; it retries automatically")
+	}
+	if p.loss.noticed != (moment{}) && now.mono-p.loss.noticed.mono < lossShown {
+		add("backup_damaged", "files of the continuous backup have disappeared, so some of its points cannot be restored",
+			"find out what deletes files in "+location+", such as a rule of the bucket; fleetctl backup ls shows what is left")
 	}
 	if err := cmp.Or(p.unremoved, p.survey.err); err != nil && p.listed {
 		add("backup_not_removed", fmt.Sprintf("old files of the continuous backup cannot be removed: %v", err),

@@ -72,6 +72,7 @@ type term struct {
 	end context.CancelFunc
 	// announced says that the record has had a point of this term.
 	announced bool
+	logged    bool
 }
 
 func (w *Writer) now() moment { return moment{w.Now().Round(0), time.Duration(w.Exec.Monotonic())} }
@@ -115,9 +116,12 @@ func (w *Writer) step(ctx context.Context) (wait time.Duration) {
 	if w.term == nil {
 		w.term = &term{plan: plan{series: series, catalog: f.Catalog, interval: w.Interval, window: w.Window}}
 		w.term.ctx, w.term.end = scheduler.WithCancel(ctx, w.Exec)
-		w.Log.Info("this node writes the continuous backup", "dir", w.Store.String(), "series", series)
 	}
 	t := w.term
+	if !t.logged && !r.Renewed.Before(w.started) { // an older record may be from an outdated copy of the catalog
+		t.logged = true
+		w.Log.Info("this node writes the continuous backup", "dir", w.Store.String(), "series", series)
+	}
 	w.renew(ctx, now, f, r)
 	if s := t.beginSurvey(now); s != nil {
 		w.start(func() { w.survey(t, s) })
@@ -266,13 +270,22 @@ func (w *Writer) adopt(t *term, f File) {
 		err = nil
 	case err != nil:
 		err = storageError{err}
-	case tip.Head.ID != f.ID, tip.Head.Encrypted != (w.Encrypter != nil):
+	case tip.Head.ID != f.ID, !w.encryptsLike(&tip.Head):
 		tip = nil
 	}
 	w.update(func(now moment) {
 		w.logFailure(t, &t.increment, err)
 		t.endAdoption(now, tip, err)
 	})
+}
+
+// encryptsLike reports whether the same keys open a file and those of this writer. A point must not need a former key.
+func (w *Writer) encryptsLike(file *backup.Head) bool {
+	if w.Encrypter == nil || !file.Encrypted {
+		return w.Encrypter == nil && !file.Encrypted
+	}
+	keys, err := backup.KeysOf(w.Encrypter)
+	return err == nil && keys == file.Keys
 }
 
 func (w *Writer) list(ctx context.Context) ([]*Listing, error) {
@@ -294,6 +307,10 @@ func (w *Writer) survey(t *term, s *survey) {
 		w.update(func(moment) {
 			if expired = t.observe(s, all); !w.clock.steadyFor(w.Window + grace) {
 				expired = nil
+			}
+			if t.loss.noticed == s.began {
+				w.Log.Warn("files of the continuous backup have disappeared, so some points cannot be restored",
+					"dir", w.Store.String(), "broken_points", t.loss.points)
 			}
 		})
 		w.ended.Raise()

@@ -144,6 +144,13 @@ func TestHazard490_ALostFileIsNoticedAndReplaced(t *testing.T) {
 		if bases, age := n.stored(); bases != 1 || age > 11*time.Second {
 			t.Errorf("%d bases, and a point of %s", bases, age)
 		}
+		if problems := n.writer.Problems(); len(problems) != 1 || problems[0].Kind != "backup_damaged" {
+			t.Errorf("after the new base: %v", problems)
+		}
+		time.Sleep(lossShown + surveyEvery)
+		if problems := n.writer.Problems(); problems != nil {
+			t.Errorf("an hour later: %v", problems)
+		}
 	})
 }
 

@@ -7,13 +7,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleetage"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
@@ -142,4 +145,48 @@ func TestSettingsOfContinuousBackups(t *testing.T) {
 			t.Errorf("the full backups are %q, and the metric shows %s for %+v", full, shown, point)
 		}
 	})
+}
+
+func TestAWriterContinuesOnlyAChainWithItsOwnKeys(t *testing.T) {
+	for name, wantBases := range map[string]int{"same keys": 1, "other keys": 2} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			var key *age.HybridIdentity
+			configs, private := make([]fleet.Config, 3), make(map[string]string)
+			for i := range configs {
+				var err error
+				if key == nil || wantBases > 1 {
+					key, err = age.GenerateHybridIdentity()
+					testbed.NoErrors(t, err)
+				}
+				public, err := fleetage.ParseRecipients([]byte(key.Recipient().String()))
+				testbed.NoErrors(t, err)
+				configs[i] = fleet.Config{
+					Name: strconv.Itoa(i), Types: []group.Type{testbed.CounterType}, Logger: slog.New(slog.DiscardHandler),
+					Backups: fleet.Backups{Dir: dir, Continuous: 5 * time.Second, Encrypter: public},
+				}
+				private[configs[i].Name] = key.String()
+			}
+			fleettest.Synctest(t, func(t *testing.T) {
+				lost := fleettest.StartOn(t, fleettest.Memory, configs...)
+				testbed.NoErrors(t, lost.Node(0).AddConsensusGroup(t.Context(), "a", 3, testbed.CounterType))
+				testbed.MustAdd(t, lost.Node(0), "a", 1, 1)
+				first, err := strconv.Atoi(awaitPoint(t, lost.Node(0)).Writer)
+				testbed.NoErrors(t, err)
+				lost.Stop(first)
+				keys, err := fleetage.ParseIdentities([]byte(private[awaitPoint(t, lost.Node((first+1)%3)).Writer]))
+				testbed.NoErrors(t, err)
+				r, _, err := fleet.Backups{Dir: dir}.OpenPoint(t.Context(), view.PointOptions{Decrypt: keys.Decrypt})
+				testbed.NoErrors(t, err)
+				defer r.Close()
+				n := startContinuous(t, fleet.Backups{}, 1).Node(0)
+				_, err = n.Restore(t.Context(), r, view.RestoreOptions{})
+				testbed.NoErrors(t, err)
+				testbed.MustAdd(t, n, "a", 1, 2)
+			})
+			if bases, _ := filepath.Glob(filepath.Join(dir, "*.base")); len(bases) != wantBases {
+				t.Errorf("the bases are %q, want %d", bases, wantBases)
+			}
+		})
+	}
 }
