@@ -36,6 +36,8 @@ spec:
       expression: oldObject.status.phase == 'Running' && !has(oldObject.metadata.deletionTimestamp)
     - name: by-a-controller # kubectl and the garbage collector set a propagation policy; forced deletions pass too
       expression: "!has(request.options.propagationPolicy) && request.options.?gracePeriodSeconds.orValue(1) != 0"
+    - name: not-evicted # Kubernetes marks a pod before it takes it off a dead machine, or preempts it
+      expression: "!oldObject.status.conditions.exists(c, c.type == 'DisruptionTarget' && c.status == 'True')"
   validations:
     - message: another fleetd pod is down or catching up, so stopping this one could cost groups their quorum
       expression: >-
@@ -68,6 +70,8 @@ spec:
         oldObject.status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
     - name: by-a-controller
       expression: "!has(request.options.propagationPolicy) && request.options.?gracePeriodSeconds.orValue(1) != 0"
+    - name: not-evicted
+      expression: "!oldObject.status.conditions.exists(c, c.type == 'DisruptionTarget' && c.status == 'True')"
   validations:
     - message: another fleetd pod is down or catching up, so stopping this one could cost groups their quorum
       expression: >-
