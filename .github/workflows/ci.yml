@@ -62,3 +62,12 @@ jobs:
         run: |
           .ci/install
           .ci/search 60 ${{ matrix.part }}
+  # This also checks the standard library of the newest Go 1.26, so the nightly run reports new advisories.
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    container: golang:1.26-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
+        env:
+          GOFLAGS: -buildvcs=false
