@@ -57,7 +57,13 @@ func (n adminNode) Note(e view.Event) { n.events.Add(e) }
 // A node whose disk is full, that is slow, or that reaches some nodes only through others, stays ready: it passes calls on.
 // A node that only calls groups, and so was never activated, is ready while it hears an active node.
 // A node that an operator has drained is ready again once Activate has returned, as after a restart, so that rolling updates go on.
-func (n *Node) Ready() error { return n.health(false) }
+// Ready also fails as soon as [Node.Shutdown] or [Node.Close] is called.
+func (n *Node) Ready() error {
+	if n.stopping.Load() && n.Live() == nil {
+		return fmt.Errorf("fleet: node %s is stopping", n.cfg.Name)
+	}
+	return n.health(false)
+}
 
 // CaughtUp returns nil if the node is healthy and its replicas have caught up since it started, so that a deploy may
 // stop the next node. The admin API serves it as /caughtupz. Use it as the readiness probe where readiness decides
@@ -160,6 +166,7 @@ func (n *Node) openAdmin() error {
 		Addr: n.cfg.Admin, Token: n.cfg.AdminToken, AllowedHosts: n.cfg.AdminHosts, TLS: n.certificates.ForAdmin(), Logger: n.log, MaxWatches: n.cfg.AdminMaxWatches, Refusals: &n.refusals,
 		Registerer: n.cfg.Registerer, Collectors: n.metrics.Collectors(), GroupMetrics: n.cfg.GroupMetrics, Profiles: n.cfg.AdminProfiles,
 		OnUndelivered: n.outcomes.Retract, ReliesOnVoters: n.inspector.ReliesOnVoters,
+		FleetName: func() string { return n.bootstrap.NameOfFleet() },
 	})
 	if err != nil {
 		return err

@@ -109,6 +109,7 @@ func (n *Node) Deactivate(ctx context.Context, progress func(view.DrainProgress)
 // can be discarded. Until ctx ends, the node keeps serving and draining, also while no other node can take its members.
 // The error then is [ErrStillNeeded].
 func (n *Node) Shutdown(ctx context.Context, progress func(view.DrainProgress)) error {
+	n.stopping.Store(true)
 	if !n.cfg.LeaveOnShutdown {
 		return errors.Join(n.drainer.ForStop(ctx, progress), n.Close())
 	}

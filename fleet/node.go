@@ -117,6 +117,7 @@ type Node struct {
 
 	retired  *retired.List
 	ready    chan struct{} // closed once Open is done; handlers wait for it
+	stopping atomic.Bool   // Shutdown or Close was called
 	closing  scheduler.Lock
 	closed   chan struct{} // closed when Close is done
 	closeErr error
@@ -189,6 +190,7 @@ const commitTimeout = 500 * time.Millisecond
 // the error names them. That also happens if a WhileLeading hook calls Close. It waits for the disk without a limit. A program
 // may exit without that: nothing that was acknowledged is lost.
 func (n *Node) Close() error {
+	n.stopping.Store(true)
 	if n.closing.TryLock() { // it is never unlocked, so this happens once
 		n.closeErr = n.close()
 		close(n.closed)

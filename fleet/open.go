@@ -122,6 +122,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		ExplainUnreached: n.inspector.ExplainUnreached,
 		Voter:            bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet,
 		FleetName: cfg.FleetName, Feed: n.feed, Holders: cmp.Or(parts.Holders, feed.MaxHolders),
+		AdvertisesName: machine.HasName(cfg.AdvertiseGossip),
 	}
 	if err := n.bootstrap.OpenName(); err != nil {
 		return nil, err
@@ -208,7 +209,7 @@ func (n *Node) openWire(open func(wire.Config) (rpc.Wire, error)) error {
 	direct, err := open(wire.Config{
 		Fleet: n.bootstrap.Fleet, Node: n.id, Name: n.cfg.Name, Boot: n.boot, Starts: n.bootstrap.Starts, Gate: n.peers, Resolve: n.peers.Addr,
 		TLS: n.certificates.ForNodes(), SharedCertificate: n.cfg.SharedCertificate, NameOf: n.peers.Name, Handler: n.server, Logger: n.log,
-		Retired: n.retired,
+		Retired: n.retired, HeardAt: n.peers.HeardAt,
 	})
 	if err != nil {
 		return err
@@ -284,7 +285,7 @@ func (n *Node) openGossip(open func(gossip.Config) (peers.Gossip, error)) (err e
 			FleetName: n.cfg.FleetName, JoinOnly: n.cfg.JoinOnly,
 		},
 		Bind: n.cfg.Gossip, Advertise: n.cfg.AdvertiseGossip, Join: n.cfg.Join, Keys: n.cfg.Keys,
-		Local: n.cfg.Local, Logger: n.log, OnChange: n.peers.Changes.Raise,
+		Local: n.cfg.Local, Logger: n.log, OnChange: n.peers.Changes.Raise, LastAddr: n.bootstrap.LastAddress(),
 	}))
 	if err != nil {
 		return err

@@ -1,10 +1,12 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -86,18 +88,62 @@ func (g *Gossip) dropUnconfirmed() {
 	}
 }
 
+// startPatience is how long Start waits for the name in Config.Advertise.
+const startPatience = time.Second
+
+// settleFirst gives the node its first address. A slow lookup goes on in the background.
+func (g *Gossip) settleFirst() error {
+	if g.config.Advertise == "" && g.bindIP.IsUnspecified() {
+		g.resolveSeeds() // the routes to them decide
+	}
+	if g.config.Advertise == "" || !g.config.movable(g.bindIP) {
+		return g.settle()
+	}
+	done := make(chan error, 1)
+	g.work.Go(func() { done <- g.settle() })
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(startPatience):
+	}
+	g.life.Lock()
+	defer g.life.Unlock()
+	if g.list != nil || g.AddrError() != nil { // the lookup has just ended
+		return g.AddrError()
+	}
+	return g.takeAddr("", 0, fmt.Errorf("advertised gossip address %s: %w", g.config.Advertise, errUnanswered))
+}
+
 // settle looks up the address of this node and makes gossip use it.
 func (g *Gossip) settle() error {
 	ctx, cancel := context.WithTimeout(g.ctx, dnsTimeout)
 	defer cancel()
-	host, port, err := g.config.advertiseAddr(ctx, g.Addr())
+	host, port, err := g.config.advertiseAddr(ctx, cmp.Or(g.usedAddr(), g.config.LastAddr))
 	g.life.Lock()
 	defer g.life.Unlock()
 	if g.ctx.Err() != nil || g.gone {
 		return nil
 	}
+	if g.config.Advertise == "" && g.bindIP.IsUnspecified() {
+		host, err = g.chooseHost()
+	}
+	return g.takeAddr(host, port, err)
+}
+
+// usedAddr is like Addr, but empty while memberlist does not run.
+func (g *Gossip) usedAddr() string {
+	if !g.running() {
+		return ""
+	}
+	return g.Addr()
+}
+
+// takeAddr acts on the result of a search for this node's address. life is held.
+func (g *Gossip) takeAddr(host string, port int, err error) error {
 	if err == nil {
 		err = g.moveTo(host, port)
+	} else if last, usable := g.config.lastAddrDespite(err); usable && g.list == nil {
+		err = cmp.Or(g.moveTo(last.Addr().String(), g.config.advertisedPort()), err)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -108,8 +154,26 @@ func (g *Gossip) settle() error {
 	return err
 }
 
-// moveTo restarts memberlist if the advertised address has changed. An empty host means that
-// memberlist chooses it, and port 0 means the bound one. life is held.
+// lastAddrDespite returns Config.LastAddr if it can stand in after a failed lookup. An address that the machine does
+// not have may be that of a NAT, or that of a container that is gone, so it is used only if DNS is certainly down.
+func (c *Config) lastAddrDespite(err error) (last netip.AddrPort, usable bool) {
+	last, invalid := netip.ParseAddrPort(c.LastAddr)
+	if invalid != nil || !errors.Is(err, errDNS) {
+		return last, false
+	}
+	isDown := !errors.Is(err, errUnknownName) && !errors.Is(err, errUnanswered)
+	return last, isDown || isOwn(last.Addr())
+}
+
+// advertisedPort returns the port in Config.Advertise, or 0.
+func (c *Config) advertisedPort() int {
+	_, text, _ := net.SplitHostPort(c.Advertise)
+	port, _ := strconv.Atoi(text)
+	return port
+}
+
+// moveTo restarts memberlist if the advertised address has changed. An empty host and port 0 mean
+// the bound ones. life is held.
 func (g *Gossip) moveTo(host string, port int) error {
 	if g.list != nil {
 		ip, port, err := g.transport.advertised(host, port)
@@ -249,5 +313,6 @@ func (c *Config) resolve(ctx context.Context, host string) ([]net.IPAddr, error)
 var (
 	errDNS         = errors.New("DNS") // distinguishes failed lookups from invalid addresses
 	errUnknownName = fmt.Errorf("%w does not know the name", errDNS)
+	errUnanswered  = fmt.Errorf("%w has not answered yet", errDNS)
 	errNoAddress   = errors.New("this node has no address yet")
 )

@@ -17,16 +17,21 @@ type Config struct {
 	Meta Meta
 
 	// Bind is the host:port to listen on, with UDP and TCP. Port 0 lets the system
-	// choose. An empty host, or 0.0.0.0, listens on all addresses and advertises a private
-	// one.
+	// choose. An empty host, 0.0.0.0 or :: listens on all addresses. Without Advertise, the node then
+	// advertises the address from which the kernel would reach Join, or else that of the default route. It prefers
+	// private addresses, and keeps its choice for as long as the machine has that address.
 	Bind string
 
 	// Advertise is the host or host:port at which other nodes reach this node. The
 	// default is Bind.
 	Advertise string
 
+	// LastAddr is the result of Gossip.Addr in an earlier process, or empty. If Advertise is a name that DNS does not
+	// resolve at the start, the node uses this address meanwhile.
+	LastAddr string
+
 	// Join lists host:port of some nodes of the fleet. They are tried at the start, and
-	// later whenever no living node has the address. Names are resolved each time. The
+	// later whenever no living node has the address. Names are resolved regularly. The
 	// list may contain this node's own address.
 	Join []string
 
@@ -108,9 +113,6 @@ func (c *Config) bindAddr() (net.IP, int, error) {
 	ip := addr.IP
 	if ip == nil {
 		ip = net.IPv4zero
-	}
-	if ip.Equal(net.IPv6zero) && c.Advertise == "" {
-		return nil, 0, fmt.Errorf("%w: it listens on %s", ErrNoAddress, c.Bind)
 	}
 	return ip, addr.Port, nil
 }

@@ -37,6 +37,9 @@ func TestConfigNamesTheField(t *testing.T) {
 }
 
 func TestAllAddressesNeedOneToAdvertise(t *testing.T) {
+	if !offline.Isolated(t) {
+		return
+	}
 	config := newWorld(t).config(1)
 	config.Bind = "[::]:0"
 	if _, err := Start(config); !errors.Is(err, ErrNoAddress) {

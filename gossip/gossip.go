@@ -64,6 +64,7 @@ type Gossip struct {
 	seek    []string               // the argument of the last Seek
 	addrErr error                  // see AddrError
 	foreign map[string]ForeignNode // by gossip address
+	aliases map[string]time.Time   // see noteAlias
 	tcpOnly []tcpOnly              // lately, the newest last
 
 	// members is the list that Members returns, or nil if the table has changed since. A list
@@ -118,10 +119,13 @@ func Start(config Config) (*Gossip, error) {
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.lines = &logWriter{to: logger, limited: g.limited, mistaken: g.mistaken,
 		suspects: func(name string) { g.suspect(name, true) }, tcpOnly: func(name string) { g.answeredOverTCP(name, time.Now()) }}
-	if err := g.settle(); errors.Is(err, errDNS) {
+	if err := g.settleFirst(); errors.Is(err, errDNS) && g.running() {
+		logger.Warn("this node uses its previous address until DNS answers", "addr", g.Addr(), "reason", err.Error())
+	} else if errors.Is(err, errDNS) {
 		logger.Warn("this node cannot be reached yet: it waits for DNS", "reason", err.Error())
 	} else if err != nil {
 		g.cancel()
+		g.work.Wait()
 		return nil, err
 	}
 	g.work.Go(g.rejoin)

@@ -113,6 +113,9 @@ func (g *Gossip) rejoinRound() time.Duration {
 			if g.ctx.Err() != nil {
 				return
 			}
+			if errors.Is(err, errElsewhere) {
+				g.noteAlias(addr)
+			}
 			g.tried(addr, err)
 			if err != nil && !errors.Is(err, errElsewhere) {
 				g.sayUnreached(addr, living <= 1, alone, err)
@@ -189,7 +192,7 @@ func (g *Gossip) absent() (addrs []string, living int, pause time.Duration) {
 		}
 	}
 	for i := range g.seeds {
-		for _, addr := range g.seeds[i].resolved {
+		for _, addr := range g.withoutAliases(&g.seeds[i], alive) {
 			add(addr)
 		}
 	}
@@ -254,8 +257,9 @@ func (g *Gossip) exchange(addr string) error {
 		}
 		g.mu.Lock()
 		known = g.livingAddrs()[addr] || g.claimedAt(addr)
+		missesNobody := !slices.ContainsFunc(g.listed(), func(m Member) bool { return !m.Alive || m.unconfirmed })
 		g.mu.Unlock()
-		if known {
+		if known || missesNobody {
 			break
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/transport/hostdial"
 )
 
 // Seed is one entry of Config.Join and the node that was found there.
@@ -33,10 +33,15 @@ type seed struct {
 	resolved []string // host:port, from the last successful lookup
 	at       time.Time
 	err      error // of the last attempt: the lookup, or joining the node there
+	asking   bool  // a lookup is running
 }
 
-// dnsTimeout bounds the time to resolve all names.
-const dnsTimeout = 5 * time.Second
+const (
+	// dnsTimeout limits one lookup.
+	dnsTimeout = hostdial.LookupTimeout
+	// seedPatience is how long a round of rejoin waits for lookups. Then it tries the addresses that it has.
+	seedPatience = 250 * time.Millisecond
+)
 
 // lookupsPerSecond is about how often all nodes together resolve each name of Config.Join. One node does so at most
 // once a second.
@@ -74,32 +79,60 @@ func (g *Gossip) isSeed(addr string) bool {
 	return slices.ContainsFunc(g.seeds, func(s seed) bool { return slices.Contains(s.resolved, addr) })
 }
 
-// resolveSeeds looks up all entries, and reports whether any has new addresses.
+// resolveSeeds looks up all entries, and reports whether any has new addresses. A slow lookup goes on in the
+// background, and starts a round of rejoin if it brings news.
 func (g *Gossip) resolveSeeds() (moved bool) {
+	results, gaveUp := make(chan bool), make(chan struct{})
+	defer close(gaveUp)
+	started := 0
+	g.mu.Lock()
+	for i := range g.seeds {
+		if s := &g.seeds[i]; !s.asking {
+			s.asking = true
+			started++
+			g.work.Go(func() {
+				moved := g.resolveSeed(s)
+				select {
+				case results <- moved:
+				case <-gaveUp:
+					if moved {
+						g.lookAgain()
+					}
+				}
+			})
+		}
+	}
+	g.mu.Unlock()
+	impatient := time.After(seedPatience)
+	for range started {
+		select {
+		case one := <-results:
+			moved = moved || one
+		case <-impatient:
+			return moved
+		}
+	}
+	return moved
+}
+
+func (g *Gossip) resolveSeed(s *seed) (moved bool) {
 	ctx, cancel := context.WithTimeout(g.ctx, dnsTimeout)
 	defer cancel()
-	var lookups sync.WaitGroup
-	for i := range g.seeds {
-		lookups.Go(func() {
-			resolved, err := g.config.resolveAddr(ctx, g.config.Join[i])
-			if g.ctx.Err() != nil {
-				return
-			}
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			s := &g.seeds[i]
-			if err != nil {
-				g.note(s, err)
-				if errors.Is(err, errUnknownName) && g.meta.Fleet != 0 {
-					s.resolved = nil // the address may go to a node of another fleet
-				}
-			} else if !slices.Equal(s.resolved, resolved) {
-				s.resolved, s.err, moved = resolved, nil, true
-				g.changed()
-			}
-		})
+	resolved, err := g.config.resolveAddr(ctx, s.addr)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s.asking = false
+	switch {
+	case g.ctx.Err() != nil:
+	case err != nil:
+		g.note(s, err)
+		if errors.Is(err, errUnknownName) && g.meta.Fleet != 0 {
+			s.resolved = nil // the address may go to a node of another fleet
+		}
+	case !slices.Equal(s.resolved, resolved):
+		s.resolved, s.err, moved = resolved, nil, true
+		g.changed()
 	}
-	lookups.Wait()
 	return moved
 }
 
@@ -156,6 +189,8 @@ func (g *Gossip) Seeds() []Seed {
 		}
 		if out[i].Node == 0 && s.err != nil {
 			out[i].Err = &plainError{whyNot(s.addr, s.err), s.err}
+		} else if s.resolved == nil && s.asking && hasName(s.addr) {
+			out[i].Err = errUnanswered
 		}
 	}
 	return out

@@ -37,6 +37,7 @@ type app struct {
 	noHeaders     bool
 	timeout       time.Duration
 	tokenFile     string
+	expectFleet   string
 	ca, cert, key string
 	connected     *httpapi.Client
 	turn          int // which of several addresses is tried first
@@ -64,6 +65,7 @@ func (a *app) client() (*httpapi.Client, error) {
 	addr := cmp.Or(a.addr, a.env("FLEET_ADDR"), httpapi.DefaultAddr)
 	var err error
 	o := httpapi.ClientOptions{Token: strings.TrimSpace(a.env("FLEET_TOKEN")), Dial: a.dial}
+	o.FleetName = cmp.Or(a.expectFleet, a.env("FLEET_EXPECT_FLEET"))
 	if a.tokenFile == "" && o.Token == "" {
 		a.tokenFile = a.env("FLEET_TOKEN_FILE")
 	}

@@ -92,6 +92,8 @@ func newRoot(a *app) *cobra.Command {
 	f.BoolVar(&a.noHeaders, "no-headers", false, "do not print column headings")
 	f.DurationVar(&a.timeout, "timeout", 30*time.Second, "timeout for each request")
 	f.StringVar(&a.tokenFile, "token-file", "", "file that contains the token for the admin API (default $FLEET_TOKEN_FILE, or the token in $FLEET_TOKEN)")
+	f.StringVar(&a.expectFleet, "expect-fleet", "",
+		"do nothing unless the fleet has this `name` (default $FLEET_EXPECT_FLEET)")
 	f.StringVar(&a.ca, "ca", "", "file with the CA certificate that signed the nodes' certificates; turns on HTTPS (default $FLEET_CA)")
 	f.StringVar(&a.cert, "cert", "", "file with the client certificate")
 	f.StringVar(&a.key, "key", "", "file with the private key of the client certificate")

@@ -41,6 +41,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
 	"github.com/raftfleet/raftfleet/internal/transport/adminurl"
+	"github.com/raftfleet/raftfleet/internal/transport/hostdial"
 )
 
 // Errors of calls, beside those of package group. They come in a [group.CallError].
@@ -61,9 +62,14 @@ type Config struct {
 	// over. A call takes one hop less if the group's leader is among them.
 	//
 	// If machines are replaced, give DNS names or a load balancer. A name is resolved for each new connection, and may
-	// stand for several nodes. While the node behind an address is not ready, the client keeps looking there for one that
-	// is.
+	// stand for several nodes. While DNS is slow or down, the client uses the last answer. While the node behind an
+	// address is not ready, the client keeps looking there for one that is.
 	Addresses []string
+	// FleetName is the name that the fleet must have, see fleet.Config.FleetName. Set it wherever an address could come to
+	// lead to another fleet. The client sends no calls to a node of a fleet with another name or with none, nor to a node
+	// that is too old to check the name. If there are only such nodes, calls fail with [ErrUnreachable].
+	// Default: any fleet.
+	FleetName string
 	// Zone is the zone in which this process runs. The client then sends its calls to nodes of that zone while one of them is ready, and no longer
 	// to the leader. So the fleet sees where the calls come from, see [group.Definition.LeadNearCallers], and a nearby replica answers queries with
 	// [group.Stale]. Queries with [group.Local] still go to the leader. Default: all zones are alike.
@@ -110,6 +116,7 @@ type Client struct {
 	zone    string
 	timeout time.Duration
 	http    *http.Transport
+	names   *hostdial.Dialer
 	nodes   []*node       // of Config.Addresses
 	turn    atomic.Uint32 // spreads calls whose leader is not known
 	changed signal        // a node was connected or lost, or its readiness has changed
@@ -118,6 +125,7 @@ type Client struct {
 
 	usable atomic.Pointer[[]*node] // nodes, and then the learned ones that calls may use
 	direct bool
+	name   string        // Config.FleetName
 	fleet  atomic.Uint64 // see fleetID
 	missed chan struct{} // see missRoute
 
@@ -140,6 +148,8 @@ func New(c Config) (*Client, error) {
 		return nil, errors.New("client: Config.Addresses is empty: give the admin addresses of some nodes, such as 127.0.0.1:7900")
 	case strings.ContainsFunc(token, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }):
 		return nil, errors.New("client: Config.Token has spaces or several lines: give one token, without its name and role")
+	case strings.ContainsFunc(c.FleetName, func(r rune) bool { return r <= ' ' || r > '~' }):
+		return nil, fmt.Errorf("client: Config.FleetName is %q: give the name that the nodes have", c.FleetName)
 	case c.CallTimeout < 0:
 		return nil, fmt.Errorf("client: Config.CallTimeout is %s: give a positive duration, or 0 for the default", c.CallTimeout)
 	case c.CachedGroups < 0:
@@ -148,8 +158,9 @@ func New(c Config) (*Client, error) {
 		return nil, fmt.Errorf("client: Config.MaxLearnedNodes is %d: give a positive number, or 0 for the default",
 			c.MaxLearnedNodes)
 	}
+	names := &hostdial.Dialer{Spread: true}
 	if c.Dial == nil {
-		c.Dial = dialTCP
+		c.Dial = names.DialContext
 	}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -164,6 +175,7 @@ func New(c Config) (*Client, error) {
 			TLSClientConfig: c.TLS.Clone(), ForceAttemptHTTP2: true, DisableCompression: true, WriteBufferSize: 40 << 10, ReadBufferSize: 40 << 10,
 		},
 	}
+	client.names, client.name = names, c.FleetName
 	client.admission.Delay = cmp.Or(c.OverloadDelay, admission.DefaultDelay)
 	for _, address := range c.Addresses {
 		url, err := adminurl.Parse(strings.TrimSpace(address), c.TLS != nil)
@@ -195,5 +207,6 @@ func (c *Client) Close() error {
 	c.end()
 	c.tasks.Wait()
 	c.http.CloseIdleConnections()
+	c.names.Close()
 	return nil
 }

@@ -19,7 +19,8 @@ import (
 var (
 	errOtherFleet = errors.New("the node is not in the fleet that the client first connected to: " +
 		"create a new client if that fleet was replaced")
-	errOtherNode = errors.New("the address does not lead to the node that has announced it")
+	errNameUnchecked = errors.New("the node is too old to check Config.FleetName: upgrade it, or leave that field empty")
+	errOtherNode     = errors.New("the address does not lead to the node that has announced it")
 )
 
 // fleetID returns the fleet that the client stays with, or 0 if any fleet will do.

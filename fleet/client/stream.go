@@ -83,6 +83,9 @@ func (c *Client) post(s *stream) (io.ReadCloser, error) {
 	r.Header.Set("Content-Type", callstream.ContentType)
 	r.Header.Set("Raftfleet-Admin", "client")
 	r.Header.Set(callstream.SentHeader, "1")
+	if c.name != "" {
+		r.Header.Set(callstream.FleetHeader, c.name)
+	}
 	transport, err := c.transportFor(s, r)
 	if err != nil {
 		return nil, err
@@ -95,6 +98,10 @@ func (c *Client) post(s *stream) (io.ReadCloser, error) {
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK && response.Header.Get("Content-Type") == callstream.ContentType {
+		if c.name != "" && response.Header.Get(callstream.FleetCheckedHeader) == "" {
+			response.Body.Close()
+			return nil, errNameUnchecked
+		}
 		return response.Body, nil
 	}
 	defer response.Body.Close()
@@ -110,7 +117,8 @@ func (c *Client) post(s *stream) (io.ReadCloser, error) {
 		return nil, fmt.Errorf("%w: %s: set Config.Token to a token of the node", ErrForbidden, why)
 	case status == http.StatusForbidden, status == http.StatusMisdirectedRequest:
 		return nil, fmt.Errorf("%w: %s: %s", ErrForbidden, why, refusal.Remedy)
-	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status >= 500:
+	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status >= 500,
+		status == http.StatusPreconditionFailed:
 		return nil, errors.New(why)
 	}
 	return nil, fmt.Errorf("%s: %w", why, errNoStreams)

@@ -117,6 +117,7 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 			out = append(out, in.joiningProblem(node.ID, ns.Of(node.ID)))
 		}
 	}
+	out = append(out, in.sharedAddressProblems(ns)...)
 	if r := c.Rewind(); r.Stage != catalog.RewindOver && r.Waits != "" {
 		out = append(out, view.Problem{
 			Kind: "rewind_waits", Thing: "fleet", Reason: "a rewind is stuck, and its objects may take no commands: " + r.Waits,

@@ -1,10 +1,15 @@
 package diagnostics
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // refusalShown is how long a status names a refused process if its node is alive. Otherwise it names the process until the
@@ -28,7 +33,49 @@ func (in *Inspector) copyProblems() []view.Problem {
 }
 
 // addrRemedy is the remedy for gossip.AddrError.
-const addrRemedy = "add the name to DNS, or correct --advertise-gossip; the node picks up the change automatically"
+const addrRemedy = "check the name servers, that they know the name, and --advertise-gossip; " +
+	"the node picks up the change automatically"
+
+// predecessorGone is how long gossip may take a crashed node for alive after another one has started in its place.
+const predecessorGone = 15 * time.Second
+
+// sharedAddressProblems describes running nodes that advertise the same address. Their connections from before may
+// still work, so nothing else shows this until one of them breaks.
+func (in *Inspector) sharedAddressProblems(ns catalog.Names) (out []view.Problem) {
+	links, own := in.Health.Links(), in.Peers.Gossip.Self()
+	exchangesHeartbeats := func(m gossip.Member) bool { return m.Node == own.Node || links.Hears(m.Node, m.Boot) }
+	isNew := func(m gossip.Member) bool { return in.Exec.Now().Sub(m.Since) < predecessorGone }
+	membersAt := make(map[string][]gossip.Member)
+	for _, m := range in.Peers.Gossip.Members() {
+		if m.Fleet == own.Fleet && ((m.Alive && !m.Suspect) || exchangesHeartbeats(m)) {
+			for _, addr := range slices.Compact([]string{m.Addr, m.Wire}) {
+				membersAt[addr] = append(membersAt[addr], m)
+			}
+		}
+	}
+	for _, addr := range slices.Sorted(maps.Keys(membersAt)) {
+		members := membersAt[addr]
+		if addr == "" || len(members) < 2 {
+			continue
+		}
+		recent := slices.ContainsFunc(members, isNew)
+		var names []string
+		for _, m := range members {
+			if !recent || exchangesHeartbeats(m) {
+				names = append(names, cmp.Or(m.Name, ns.Of(m.Node)))
+			}
+		}
+		slices.Sort(names)
+		if len(names) > 1 {
+			out = append(out, view.Problem{
+				Kind: "address_shared", Thing: names[0],
+				Reason: fmt.Sprintf("several nodes advertise the address %s: %s", addr, first(names, maxWithoutUDP)),
+				Remedy: "give each of them an address of its own, with --advertise-gossip and --advertise-listen",
+			})
+		}
+	}
+	return out
+}
 
 // clockProblem describes a clock that differs from those of most nodes.
 func clockProblem(node string, ahead time.Duration) view.Problem {

@@ -20,6 +20,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/oserror"
 	"github.com/raftfleet/raftfleet/internal/transport/adminurl"
+	"github.com/raftfleet/raftfleet/internal/transport/callstream"
+	"github.com/raftfleet/raftfleet/internal/transport/hostdial"
 )
 
 // maxAnswerBytes is the maximum size of an answer.
@@ -31,9 +33,11 @@ type ClientOptions struct {
 	Token string
 	// TLS makes the client use HTTPS, if it is set.
 	TLS *tls.Config
-	// DialTimeout is the time limit for connecting. Default 5 s.
+	// FleetName is the name that the node's fleet must have. Default: any.
+	FleetName string
+	// DialTimeout is the time limit for connecting to one IP address. Default 5 s.
 	DialTimeout time.Duration
-	// Dial connects to the node. Default: net.Dialer.DialContext.
+	// Dial connects to the node. Default: TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -44,6 +48,9 @@ type Client struct {
 	base  string
 	token string
 	http  *http.Client
+
+	fleet        string      // ClientOptions.FleetName
+	fleetChecked atomic.Bool // the node has shown that it checks that name
 }
 
 // NewClient returns a client for the node at addr: host, host:port, or a URL with
@@ -57,9 +64,9 @@ func NewClient(addr string, o ClientOptions) (*Client, error) {
 		o.DialTimeout = 5 * time.Second
 	}
 	if o.Dial == nil {
-		o.Dial = (&net.Dialer{Timeout: o.DialTimeout}).DialContext
+		o.Dial = (&hostdial.Dialer{DialIP: (&net.Dialer{Timeout: o.DialTimeout}).DialContext}).DialContext
 	}
-	return &Client{base: base, token: o.Token, http: &http.Client{
+	return &Client{base: base, token: o.Token, fleet: o.FleetName, http: &http.Client{
 		Transport: &http.Transport{
 			DialContext:         o.Dial,
 			TLSClientConfig:     o.TLS,
@@ -124,6 +131,9 @@ func (c *Client) do(ctx context.Context, o request) ([]byte, error) {
 	if limit := bodyLimit(o.route); len(o.body) > limit {
 		return nil, tooLarge(limit)
 	}
+	if err := c.ensureFleetCheck(ctx); err != nil {
+		return nil, err
+	}
 	var sent atomic.Bool // the node may have received the request
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }})
 	var body io.Reader = bytes.NewReader(o.body)
@@ -147,6 +157,9 @@ func (c *Client) do(ctx context.Context, o request) ([]byte, error) {
 	}
 	if c.token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	if c.fleet != "" {
+		r.Header.Set(callstream.FleetHeader, c.fleet)
 	}
 	if end, bounded := ctx.Deadline(); bounded {
 		left := time.Until(end)
@@ -176,6 +189,30 @@ func (c *Client) do(ctx context.Context, o request) ([]byte, error) {
 		return nil, c.foreign(answer)
 	}
 	return b, nil
+}
+
+// ensureFleetCheck fails if the node would ignore the expected name of its fleet, and carry out any request.
+func (c *Client) ensureFleetCheck(ctx context.Context) error {
+	if c.fleet == "" || c.fleetChecked.Load() {
+		return nil
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+callstream.ProofPath, nil)
+	if err != nil {
+		return newError(KindInvalid, "check the address", err.Error())
+	}
+	r.Header.Set(callstream.FleetHeader, c.fleet)
+	answer, err := c.http.Do(r)
+	if err != nil {
+		return c.transportError(err, false, false)
+	}
+	defer answer.Body.Close()
+	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 8<<10)) // frees the connection for the request
+	if answer.Header.Get(callstream.FleetCheckedHeader) == "" {
+		return newError(KindRefused, "check the address; upgrade an older node, or do not give the name",
+			fmt.Sprintf("the server at %s answers %s, and does not check the name of its fleet", c.base, answer.Status))
+	}
+	c.fleetChecked.Store(true)
+	return nil
 }
 
 // maxHeadStart is the maximum time that the node stops before the caller does.

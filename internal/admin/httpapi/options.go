@@ -49,6 +49,8 @@ type Options struct {
 	// ReliesOnVoters reports whether /metrics?fleet=voters leaves out the metrics of the whole fleet. If it is nil, they
 	// are always included. It is called only after the node has opened.
 	ReliesOnVoters func() bool
+	// FleetName returns the name of the node's fleet, or "". It is called only after the node has opened, and may be nil.
+	FleetName func() string
 	// GroupMetrics adds metrics for each group. Off by default, since there can be many groups.
 	GroupMetrics bool
 	// Profiles serves /debug/pprof/. Off by default.

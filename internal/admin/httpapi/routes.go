@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/jsoninput"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
+	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
 // endpoint handles one method of a path. If it returns an error, the server sends the error as the answer, so the
@@ -171,6 +172,10 @@ func panicked(log *slog.Logger, r *http.Request, v any) *Error {
 }
 
 func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error {
+	expected := r.Header.Get(callstream.FleetHeader)
+	if expected != "" {
+		w.Header().Set(callstream.FleetCheckedHeader, "1")
+	}
 	if !p.open {
 		who, err := s.guard.Load().check(r)
 		if err == nil {
@@ -184,6 +189,9 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		ctx = quota.WithCrowding(ctx, quota.Crowding{Crowded: s.crowded})
 		r = r.WithContext(quota.WithToken(context.WithValue(ctx, callerKey{}, who), who.sharer))
 		if err := s.node.Opening(); err != nil {
+			return err
+		}
+		if err := s.checkFleet(expected); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,30 @@ import (
 
 // AddressesKey is the key under which these addresses are stored, one per line.
 const AddressesKey = "gossip-peers"
+
+// ownAddressKey is the key of this node's last gossip address. Only a node that advertises a name stores it.
+const ownAddressKey = "gossip-self"
+
+// LastAddress returns the address that the node's name had in an earlier process, or "".
+func (b *Bootstrap) LastAddress() string {
+	stored, _ := b.Store.Get(ownAddressKey) // without it, the node waits for DNS
+	return string(stored)
+}
+
+// storeOwnAddress lets the node restart while DNS is down. It returns what is stored afterward.
+func (b *Bootstrap) storeOwnAddress(stored string) string {
+	if !b.AdvertisesName {
+		return stored
+	}
+	addr := b.Peers.Gossip.Addr()
+	if _, err := netip.ParseAddrPort(addr); err != nil || addr == stored {
+		return stored
+	}
+	if err := b.Store.Put(ownAddressKey, []byte(addr)); err != nil {
+		b.Log.Warn("this node's address could not be stored, so it needs DNS to restart", "error", err)
+	}
+	return addr
+}
 
 const (
 	// maxAddresses limits how many addresses are stored. One that answers is enough, and the node's copy of the catalog
@@ -38,7 +63,7 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 	}
 	known, restarted := strings.Fields(string(stored)), err == nil
 	b.Peers.Gossip.Seek(known)
-	members := make(roster)
+	members, own := make(roster), b.LastAddress()
 	for addr := b.Peers.Gossip.Addr(); ; {
 		heard, changed := b.Peers.Changed(), b.Catalog.Changed()
 		c := b.Catalog.View()
@@ -79,6 +104,7 @@ func (b *Bootstrap) KeepAddresses(ctx context.Context) {
 				b.Log.Warn("gossip was not told of this node's new addresses", "error", err)
 			}
 		}
+		own = b.storeOwnAddress(own)
 		b.tellAddresses(ctx, c)
 		if b.Exec.Await(ctx, wait, heard, changed) != nil || !b.Exec.Sleep(ctx, addressesPause) {
 			return

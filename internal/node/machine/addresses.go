@@ -31,6 +31,14 @@ func Reachable(bound, gossipAddr string) string {
 	return net.JoinHostPort(host, port)
 }
 
+// HasName reports whether a host, or host:port, needs DNS.
+func HasName(addr string) bool {
+	if host, _, err := net.SplitHostPort(addr); err == nil {
+		addr = host
+	}
+	return addr != "" && net.ParseIP(addr) == nil
+}
+
 // Advertised returns the address that other nodes should use if the configuration sets one. Port 0 stands for the bound
 // port.
 func Advertised(configured, bound string) string {

@@ -3,6 +3,7 @@
 package peers
 
 import (
+	"net/netip"
 	"sync"
 	"time"
 
@@ -144,6 +145,32 @@ func (p *Peers) ListedAddr(id ident.NodeID) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// HeardAt returns the IP address at which the node gossips that accepts connections at addr, or "". It need not be
+// the address of that name, because a machine can have several.
+func (p *Peers) HeardAt(addr string) (ip string) {
+	var gossips string
+	if c := p.Catalog.View(); c != nil {
+		for _, node := range c.Nodes() {
+			if node.Wire == addr && !node.Forgotten {
+				gossips = node.Gossip
+			}
+		}
+	}
+	select {
+	case <-p.started:
+		for _, m := range p.Gossip.Members() {
+			if m.Wire == addr && (m.Alive || gossips == "") {
+				gossips = m.Addr
+			}
+		}
+	default:
+	}
+	if at, err := netip.ParseAddrPort(gossips); err == nil {
+		return at.Addr().String()
+	}
+	return ""
 }
 
 // Processes returns all processes that claim to be a node, as far as gossip knows them.

@@ -22,6 +22,11 @@ const (
 	ProofPath       = "/livez"
 	ChallengeHeader = "Raftfleet-Challenge"
 	ProofHeader     = "Raftfleet-Proof"
+
+	// FleetHeader has the name that a caller expects the fleet to have. A node that knows this header says so with
+	// FleetCheckedHeader in every answer, also in that for ProofPath. Release 7 knows neither.
+	FleetHeader        = "Raftfleet-Fleet"
+	FleetCheckedHeader = "Raftfleet-Fleet-Checked"
 )
 
 // Proof returns a node's response to a challenge. A client checks it before it sends its token to a learned address,

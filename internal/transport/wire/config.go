@@ -80,7 +80,11 @@ type Config struct {
 	// be fast and safe for concurrent use.
 	Resolve func(ident.NodeID) (addr string, ok bool)
 
-	// Dial opens a connection to an address; nil dials TCP.
+	// HeardAt returns the IP address of the node that advertises an address, as far as it is known without DNS, or "".
+	// It may be nil, and must be safe for concurrent use.
+	HeardAt func(addr string) (ip string)
+
+	// Dial opens a connection to an address; nil dials TCP, and remembers the addresses of names.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	// Delay holds back all that this node receives for at least so long. It is for
@@ -189,9 +193,6 @@ func (c *Config) withDefaults() {
 	c.keepAlive = cmp.Or(c.keepAlive, 500*time.Millisecond)
 	c.dialTimeout = cmp.Or(c.dialTimeout, 3*time.Second)
 	c.stall = cmp.Or(c.stall, 30*time.Second)
-	if c.Dial == nil {
-		c.Dial = dialTCP
-	}
 	if c.Starts == nil {
 		c.Starts = noStarts{}
 	}

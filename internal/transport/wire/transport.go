@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
+	"github.com/raftfleet/raftfleet/internal/transport/hostdial"
 )
 
 // Transport manages all connections of a node. Its methods may be called from any
@@ -22,6 +23,7 @@ type Transport struct {
 	shakes  atomic.Uint64 // handshakes so far
 	started time.Time     // base of clock
 	limited *loglimit.Log
+	names   hostdial.Dialer
 
 	sendsHeartbeats atomic.Bool // SendHeartbeat has been called
 
@@ -83,6 +85,11 @@ func New(cfg Config) (*Transport, error) {
 		inbound: make(map[inboundKey]net.Conn),
 		shaking: make(chan struct{}, maxHandshakes),
 	}
+	t.names.Hint = cfg.HeardAt
+	t.names.DialIP = func(ctx context.Context, _, addr string) (net.Conn, error) { return dialTCP(ctx, addr) }
+	if cfg.Dial == nil {
+		t.cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return t.names.DialContext(ctx, "tcp", addr) }
+	}
 	t.fleet.Store(uint64(cfg.Fleet))
 	t.peers.Store(&map[ident.NodeID]*peer{})
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -116,6 +123,7 @@ func (t *Transport) Close() error {
 	}
 	t.closed = true
 	t.cancel()
+	defer t.names.Close()
 	err := t.cfg.Listener.Close()
 	for c := range t.conns {
 		c.Close()

@@ -1,0 +1,121 @@
+package gossip
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// A node that listens on all addresses must choose one to advertise. memberlist would run the program ip for that, and
+// guess without it. This file asks the kernel.
+
+// A candidate is an address of this machine. Lower ranks are better.
+type candidate struct {
+	ip   netip.Addr
+	rank int
+}
+
+const (
+	privateToSeed = iota
+	privateByDefault
+	privateElsewhere
+	publicToSeed
+	publicByDefault
+	publicElsewhere
+	// onLocalBridge is the last resort, because every machine of a fleet may have the same address there.
+	onLocalBridge
+)
+
+// localBridges begin the names of the interfaces that Docker and similar programs add for the guests of one machine.
+var localBridges = []string{
+	"docker", "br-", "veth", "virbr", "cni", "podman", "lxcbr", "lxdbr", "kube-", "nodelocaldns",
+}
+
+// anywhere has addresses that are reserved for documentation, so that only a default route leads to them.
+var anywhere = []string{"192.0.2.1:9", "[2001:db8::1]:9"}
+
+// chooseHost returns the address to advertise. life is held.
+func (g *Gossip) chooseHost() (string, error) {
+	g.mu.Lock()
+	var seeds []string
+	for _, s := range g.seeds {
+		seeds = append(seeds, s.resolved...)
+	}
+	used, _ := netip.ParseAddrPort(g.addr)
+	g.mu.Unlock()
+	all, err := candidates(seeds)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", ErrNoAddress, err)
+	}
+	if len(all) == 0 {
+		return "", fmt.Errorf("%w: this machine has no address but loopback and link-local ones", ErrNoAddress)
+	}
+	return choose(all, used.Addr()).String(), nil
+}
+
+// choose keeps the address in use unless that is gone, or was only the last resort.
+func choose(all []candidate, used netip.Addr) netip.Addr {
+	best := slices.MinFunc(all, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
+	stays := func(c candidate) bool { return c.ip == used && c.rank <= max(best.rank, publicElsewhere) }
+	if slices.ContainsFunc(all, stays) {
+		return used
+	}
+	return best.ip
+}
+
+// candidates returns the addresses of this machine at which others may reach it, those of IPv4 first.
+func candidates(seeds []string) (all []candidate, err error) {
+	interfaces, err := net.Interfaces()
+	toSeed, byDefault := sourcesFor(seeds), sourcesFor(anywhere)
+	for _, i := range interfaces {
+		addrs, _ := i.Addrs() // it may just have been removed
+		isBridge := slices.ContainsFunc(localBridges, func(prefix string) bool { return strings.HasPrefix(i.Name, prefix) })
+		for _, a := range addrs {
+			c := candidate{ip: ipOf(a), rank: privateElsewhere}
+			switch {
+			case !c.ip.IsGlobalUnicast() || i.Flags&net.FlagUp == 0:
+				continue
+			case slices.Contains(toSeed, c.ip):
+				c.rank = privateToSeed
+			case slices.Contains(byDefault, c.ip):
+				c.rank = privateByDefault
+			case isBridge:
+				c.rank = onLocalBridge
+			}
+			if c.rank != onLocalBridge && !c.ip.IsPrivate() && !carrierGrade.Contains(c.ip) {
+				c.rank += publicToSeed
+			}
+			all = append(all, c)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.ip.BitLen(), b.ip.BitLen()) })
+	return all, err
+}
+
+// carrierGrade is as private as the ranges of RFC 1918 (RFC 6598).
+var carrierGrade = netip.MustParsePrefix("100.64.0.0/10")
+
+// sourcesFor returns the addresses from which the kernel would send to some others. It sends nothing.
+func sourcesFor(targets []string) (sources []netip.Addr) {
+	for _, target := range targets {
+		if conn, err := net.Dial("udp", target); err == nil {
+			sources = append(sources, conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap())
+			conn.Close()
+		}
+	}
+	return sources
+}
+
+// isOwn reports whether this machine has an address.
+func isOwn(ip netip.Addr) bool {
+	addrs, _ := net.InterfaceAddrs()
+	return ip.IsLoopback() || slices.ContainsFunc(addrs, func(a net.Addr) bool { return ipOf(a) == ip })
+}
+
+func ipOf(a net.Addr) netip.Addr {
+	prefix, _ := netip.ParsePrefix(a.String())
+	return prefix.Addr()
+}
