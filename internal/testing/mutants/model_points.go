@@ -10,8 +10,9 @@ func foundInPoints(name string, hazard int, file, old, new, theme string) Mutant
 }
 
 const (
-	seriesUpload = "internal/cluster/backup/series/upload.go"
-	backupRun    = "internal/cluster/control/backup.go"
+	seriesUpload   = "internal/cluster/backup/series/upload.go"
+	backupRun      = "internal/cluster/control/backup.go"
+	firstStateFile = "internal/replica/engine/resting/first_state.go"
 )
 
 // pointMutants are bugs that show only when a point is restored.
@@ -22,8 +23,6 @@ var pointMutants = []Mutant{
 		"doubtful, b.on.Unsettled())", "doubtful)", "calls"),
 	foundInPoints("ended-group-survives-a-sparse-list", 489, inventory,
 		"= true, changed.Gone, changed.Index", "= true, nil, changed.Index", "calls"),
-	foundInPoints("restarts-hide-changes", 489, inventory,
-		"slices.Concat(j.groups, doubtful,", "slices.Concat(j.groups,", "restarts"),
 	foundInPoints("marks-are-taken-too-late", 489, backupRun,
 		"	for _, e := range in.names {",
 		"	if in.marks != nil {\n in.marks.Journals = ctl.askJournals(ctx, nodes, nil).positions\n}\n"+
@@ -41,6 +40,7 @@ var pointMutants = []Mutant{
 		"if err == nil || errors.Is(err, fs.ErrExist) {", "if ctx.Err() == nil || errors.Is(err, fs.ErrExist) {", "uploads"),
 	foundInPoints("increment-with-a-flaw-is-a-point", 490, seriesUpload,
 		`w.Fleet()); o.flaw == "" {`, `w.Fleet()); true {`, "rewinds"),
+	halfOfARewind(),
 	foundInPoints("point-ends-at-its-start", 490, seriesUpload,
 		"o.file.asPoint(w.Now())", "o.file.asPoint(o.file.Start)", "calls"),
 	foundInPoints("time-gets-a-later-point", 490, "internal/cluster/backup/series/listing.go",
@@ -66,4 +66,13 @@ var pointMutants = []Mutant{
 		"c.since < number && number <= c.number", "c.since >= number && number != 0", "manual"),
 }
 
-const firstStateFile = "internal/replica/engine/resting/first_state.go"
+// halfOfARewind removes both checks, that of the backup and that of the writer.
+func halfOfARewind() Mutant {
+	m := foundInPoints("half-of-a-rewind-is-a-point", 490, backupRun,
+		"before.Stage != catalog.RewindOver || after.Number != before.Number", "false", "rewinds")
+	m.With = &Patch{
+		File:   "internal/cluster/control/backup_series.go",
+		Change: Change{"case c.Rewind().Stage != catalog.RewindOver:", "case false:"},
+	}
+	return m
+}

@@ -85,10 +85,11 @@ func (s step) String() string {
 }
 
 type settings struct {
-	Interval time.Duration // of the increments
-	Pace     time.Duration // the longest pause of a caller
-	Failures int           // how many of 100 uploads fail
-	Large    bool          // one account has enough rows for patches
+	Interval  time.Duration // of the increments
+	Pace      time.Duration // the longest pause of a caller
+	RoundTrip time.Duration // if it is long, many calls cross a cut. 0 leaves it to the seed
+	Failures  int           // how many of 100 uploads fail
+	Large     bool          // one account has enough rows for patches
 }
 
 // A Case is the history of one fleet, and the restores that follow it.
@@ -123,6 +124,7 @@ func generate(seed uint64, only Theme) *Case {
 		Pace:     pick(r, 200*time.Millisecond, time.Second, 3*time.Second),
 		Failures: pick(r, 0, 5, 30), Large: slices.Contains(themes, Tables),
 	}}
+	c.RoundTrip = pick[time.Duration](r, 0, 30, 70) * time.Millisecond
 	if c.Large { // the simulator checks all rows of each snapshot
 		c.Pace = max(c.Pace, time.Second)
 	}

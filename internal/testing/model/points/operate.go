@@ -158,7 +158,6 @@ func (r *runner) recoverCatalog() {
 func (r *runner) backUp() {
 	r.DelayBackups(pick(r.Rand, r.Interval, 3*time.Second))
 	defer r.DelayBackups(0)
-	r.mark()
 	var file bytes.Buffer
 	var made view.Backup
 	var began time.Time

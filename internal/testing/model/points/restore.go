@@ -2,6 +2,7 @@ package points
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,16 +85,21 @@ func (r *runner) pointAt(b *bucket, at time.Time) (s source) {
 	return s
 }
 
-// choose returns a manual backup, any point, or one of the first points after something has happened.
+// choose returns a manual backup, any point, one of the first after something has happened, or one of the slowest.
 func (r *runner) choose(b *bucket) source {
 	if len(r.manual) > 0 && r.chance(30) {
 		return pick(r.Rand, r.manual...)
 	}
 	points := b.points()
 	i := r.IntN(len(points))
-	if after := pick(r.Rand, r.notable...); r.chance(70) {
+	switch after := pick(r.Rand, r.notable...); r.IntN(4) {
+	case 0, 1:
 		i = slices.IndexFunc(points, func(p view.BackupPoint) bool { return p.End.After(after) })
 		i = min(max(i, 0)+pick(r.Rand, 0, 0, 1, 2), len(points)-1)
+	case 2:
+		took := func(p view.BackupPoint) time.Duration { return p.End.Sub(p.Start) }
+		slices.SortStableFunc(points, func(a, b view.BackupPoint) int { return cmp.Compare(took(b), took(a)) })
+		i = r.IntN(min(3, len(points)))
 	}
 	return r.pointAt(b, points[i].End.Add(pick(r.Rand, 0, r.upTo(r.Interval))))
 }

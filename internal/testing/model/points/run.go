@@ -83,7 +83,8 @@ func run(t rig.Target, c *Case, seed uint64) driver.Result {
 	r.install(false, 0, 1, 2)
 	config := rig.Config{
 		Zones: zones, TrueClocks: true, ManyGroups: true, Backups: r.backupsOf,
-		Types: func(zone int) []group.Type { return r.programs[zone].types },
+		Network: rig.Network{RoundTrip: c.RoundTrip},
+		Types:   func(zone int) []group.Type { return r.programs[zone].types },
 	}
 	for _, k := range kinds {
 		for i := range ofOneKind {
@@ -119,6 +120,7 @@ func (r *runner) Step(s step) {
 	if s.faulty {
 		r.disturb()
 	}
+	r.mark()
 	r.operate(s.do)
 	r.mark()
 	r.allow(kinds...)
