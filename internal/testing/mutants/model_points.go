@@ -2,7 +2,7 @@ package mutants
 
 // foundInPoints returns a bug that the model of continuous backups finds with one theme.
 func foundInPoints(name string, hazard int, file, old, new, theme string) Mutant {
-	search := "./internal/testing/model -run ^TestHazard493_Points$ -theme " + theme + " -seeds 40"
+	search := "./internal/testing/model -run ^TestHazard493_Points$ -theme " + theme + " -seeds 100"
 	return Mutant{
 		Name: "points-" + name, Hazard: hazard, File: file, Old: old, New: new, Level: ByModel,
 		Scope: search, CaughtBy: search,

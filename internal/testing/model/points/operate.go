@@ -95,7 +95,6 @@ func (r *runner) rewind() {
 	r.allow(ticket, box)
 
 	began := r.Now()
-	r.mark()
 	var status view.Rewind
 	err := r.Try(func(ctx context.Context, n rig.Node) (err error) {
 		_, err = n.Undoer.Begin(ctx, view.RewindOptions{Type: string(account), To: to}, "model")
@@ -104,6 +103,13 @@ func (r *runner) rewind() {
 	if err != nil {
 		r.Fail("a rewind fails", "%v", err)
 	}
+	r.AwaitApplying()
+	if r.chance(50) { // the accounts that this zone leads are rewound much later than the others
+		const pause = 8 * time.Second
+		r.Pause((r.bucket.writerZone+1+r.IntN(zones-1))%zones, pause)
+		r.calmFrom = r.Now().Add(2 * pause)
+	}
+	r.mark()
 	r.await("a rewind does not end", func() bool {
 		err := r.Try(func(ctx context.Context, n rig.Node) (err error) {
 			status, err = n.Undoer.Status(ctx)
