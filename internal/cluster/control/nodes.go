@@ -28,12 +28,17 @@ type StateRequest struct {
 }
 
 func (ctl *Nodes) setNodeState(ctx context.Context, c *catalog.Machine, r *StateRequest) error {
-	ctl.Router.CatchUpBriefly(ctx) // an old copy may say that there is nothing to do
+	// An old copy may say that there is nothing to do. A node that stops cannot wait for a current one.
+	drains := r.To == placement.Draining
+	if drains {
+		ctl.Router.CatchUpBriefly(ctx)
+	} else if err := ctl.Router.CatchUp(ctx); err != nil {
+		return err
+	}
 	node, err := c.FindNode(r.Node)
 	if err != nil {
 		return err
 	}
-	drains := r.To == placement.Draining
 	from, reason := []placement.State{placement.Active, placement.Suspect, placement.Joining}, r.Departure.Reason()
 	switch {
 	case !drains && ctl.Peers.IsRefused(node.ID):

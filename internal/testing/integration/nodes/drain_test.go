@@ -67,3 +67,16 @@ func TestAFleetWhoseOnlyNodeIsDrainedStartsAndIsUndrained(t *testing.T) {
 	noErrors(t, n.Undrain(ctx, n.Name()), n.AddConsensusGroup(ctx, "g", 1, counterType))
 	mustAdd(t, n, "g", 1, 1)
 }
+
+// The node's copy of the catalog may lack a drain, so it cannot tell that there is nothing to undo.
+func TestUndrainFailsWithoutACurrentCatalog(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		f := fleettest.Start(t, 3, testbed.CounterType)
+		n := f.Node(0)
+		testbed.NoErrors(t, n.Undrain(t.Context(), n.Name()))
+		f.Stop(1, 2)
+		if err := n.Undrain(t.Context(), n.Name()); err == nil {
+			t.Error("a node that is cut off from the catalog says that it is not drained")
+		}
+	})
+}

@@ -74,7 +74,6 @@ func (r *runner) drain() {
 	})
 	r.mark()
 	r.Wait(r.upTo(6 * time.Second))
-	r.awaitCalm() // a node whose catalog lacks the drain would find nothing to undo
 	r.insist("the end of a drain", func(ctx context.Context, n rig.Node) error { return n.Undrain(ctx, node) })
 }
 
