@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 )
 
 func TestAnOperatorsDrainHoldsUntilUndrain(t *testing.T) {
