@@ -25,7 +25,8 @@ const counters = 8
 func TestLifeOfAnInstallation(t *testing.T) {
 	f := &installation{cluster: newCluster(t)}
 	for _, step := range []func(){
-		f.firstStart, f.upgradeWithAPodDown, f.evictions, f.badImage, f.coldStart, f.lostVolume, f.scaleOutAndIn, f.reinstall,
+		f.firstStart, f.upgradeWithAPodDown, f.evictions, f.deadMachine, f.badImage, f.coldStart,
+		f.lostVolume, f.scaleOutAndIn, f.reinstall,
 	} {
 		step()
 		f.write()
@@ -108,6 +109,23 @@ func (f *installation) evictions() {
 	f.down = nil
 	f.await("fleetd-2 is evicted", func() bool { return f.evict("fleetd-2") })
 	f.fleetctl("node", "check", "fleetd-2") // its kubelet has not stopped it yet
+	f.awaitReady(3, "fleetd:2")
+}
+
+// Kubernetes marks a pod before it takes it off a machine, and then deletes it just as a rolling update does.
+func (f *installation) deadMachine() {
+	f.crash("fleetd-0")
+	for _, c := range []struct {
+		marked  string
+		deleted bool
+	}{{"True", true}, {"False", false}} {
+		const mark = `{"status": {"conditions": [{"type": "DisruptionTarget", "status": %q}]}}`
+		f.must("PATCH", pods+"/fleetd-2/status", fmt.Sprintf(mark, c.marked), nil)
+		if ok, answer := f.request("DELETE", pods+"/fleetd-2?dryRun=All", "", nil); ok != c.deleted {
+			f.t.Fatalf("deleting a pod whose mark is %s: %s", c.marked, answer)
+		}
+	}
+	f.down = nil
 	f.awaitReady(3, "fleetd:2")
 }
 
