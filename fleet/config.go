@@ -409,6 +409,8 @@ func (c Config) Validate() error {
 		return bad("Backups.Continuous", b.Continuous, "give 100ms to 1h, or 0 for no continuous backups")
 	case b.Continuous != 0 && b.store() == nil:
 		return errors.New("fleet: Config.Backups.Continuous needs a place for the files: set Config.Backups.Dir")
+	case b.Continuous != 0 && looksLikeURL.MatchString(b.Dir):
+		return bad("Backups.Dir", b.Dir, "give a local directory, or reach any bucket through its S3 API")
 	case b.Window != 0 && b.Window < time.Minute:
 		return bad("Backups.Window", b.Window, "give at least 1m, or 0 for the default")
 	}
@@ -442,6 +444,8 @@ func (c Config) Validate() error {
 	}
 	return nil
 }
+
+var looksLikeURL = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]+:/`)
 
 var validFleetName = regexp.MustCompile(`^[A-Za-z0-9._-]{0,64}$`)
 

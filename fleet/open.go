@@ -62,6 +62,10 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	if cfg.MemberMemory < 1<<20 { // earlier releases took it, so it is no error
 		n.log.Warn("Config.MemberMemory (--member-memory) is in bytes, and so small that groups are unloaded and refused all the time: give a size such as 512MiB", "bytes", cfg.MemberMemory)
 	}
+	if looksLikeURL.MatchString(cfg.Backups.Dir) { // as above
+		n.log.Warn("Config.Backups.Dir looks like a URL, but backups go to a local directory of that name",
+			"dir", cfg.Backups.Dir)
+	}
 	if d := cfg.Defaults.WithDefaults(); d.LeaseDrift > 0 && d.LeaseDrift >= d.ElectionTimeout-engine.LeaseMargin { // as above
 		n.log.Warn("Config.Defaults.LeaseDrift leaves no time for a lease, so queries still ask the followers: give a smaller drift",
 			"drift", d.LeaseDrift, "below", d.ElectionTimeout-engine.LeaseMargin)

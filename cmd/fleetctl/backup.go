@@ -110,6 +110,7 @@ func newBackupCreate(a *app) *cobra.Command {
 				return err
 			}
 			var made view.Backup
+			var listed []backup.Entry
 			to := new(counting)
 			receive := func(w io.Writer) error {
 				to.Writer = w
@@ -120,7 +121,7 @@ func newBackupCreate(a *app) *cobra.Command {
 						return base.backUp(ctx, c, selected, func(from io.Reader) error {
 							events, unread := c.Events(ctx, 0, false)                     // now, since a node keeps only the newest
 							head, entries, err := backup.ReadList(io.TeeReader(from, to)) // this also verifies it
-							made = base.describe(head, entries)
+							made, listed = base.describe(head, entries), entries
 							if err == nil && !head.Verdict.Checked {
 								made.Unconfirmed = a.unconfirmedByEvents(made.ID, events, unread)
 							}
@@ -171,6 +172,9 @@ func newBackupCreate(a *app) *cobra.Command {
 			}
 			if made.Groups == 0 && !selected.All() {
 				fmt.Fprintln(a.errs, "warning: the backup is empty, since no group is selected: compare the flags with fleetctl group ls")
+			} else if len(selected.Names) > 0 {
+				has := namesIn(listed)
+				a.warnOfAbsent(selected.Names, func(name string) bool { return has[name] })
 			}
 			return a.reportBackup(told, file, &made, to.bytes.Load())
 		},
@@ -179,6 +183,17 @@ func newBackupCreate(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&since, "since", "", "write only what has changed since this earlier backup")
 	cmd.Flags().StringVar(&recipients, "recipients", "", "encrypt the backup for the age public keys in this file")
 	return cmd
+}
+
+// namesIn returns the names of the groups that a list has, or has failed to read.
+func namesIn(list []backup.Entry) map[string]bool {
+	names := make(map[string]bool)
+	for _, some := range list {
+		for _, e := range some.Each() {
+			names[e.Name] = names[e.Name] || e.Place != backup.Removed
+		}
+	}
+	return names
 }
 
 // unconfirmedByEvents returns the reasons why a backup is unconfirmed, from the events of a node of release 4. unread is the error of reading them.

@@ -71,6 +71,9 @@ func TestHazard490_ChoosingAPoint(t *testing.T) {
 	s.backup(0, "1 group can be restored from point "+first.ID, "verify", fileOf(t, dir, first))
 	s.backup(0, "using point "+first.ID, "restore", dir, "--at", exactTime(first.End.Add(time.Millisecond)),
 		"--group", "a", "--dry-run")
+	s.backup(0, "lacks 1 selected group, which no restore of it can bring back: b", "restore", dir,
+		"--at", exactTime(first.End), "--group", "a", "--group", "b", "--dry-run")
+	s.backup(0, "to restore this very point later, give --at ", "restore", dir, "--dry-run")
 	s.backup(exitNotFound, "no such group", "restore", dir, "--at", exactTime(first.End), "--group", "b")
 	s.backup(exitNotFound, "the oldest one ended at", "verify", dir, "--at", exactTime(first.End.Add(-time.Hour)))
 	s.backup(0, "there is no point in between", "verify", dir, "--at", exactTime(first.End.Add(time.Hour)))
@@ -98,6 +101,7 @@ func TestHazard490_ChoosingAPoint(t *testing.T) {
 	s.backup(0, "1 group can be restored", "restore", dir, "--group", "c", "--dry-run")
 	s.backup(0, "using point "+second.ID, "restore", dir)
 	testbed.MustAdd(t, n, "b", 1, 2)
+	s.backup(0, "keep their present states", "restore", dir, "--at", exactTime(second.End), "--group", "b")
 
 	newer := filepath.Join(dir, first.End.Add(time.Hour).Format("20060102T150405Z")+"-a.backup")
 	testbed.NoErrors(t, os.WriteFile(newer, nil, 0o600))

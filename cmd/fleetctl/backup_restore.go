@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -155,7 +156,8 @@ func verify(in *storage, given []string, selected view.Selection, each func(name
 	defer all.Close()
 	var mu sync.Mutex
 	var read byteCount
-	chain, err := backup.NewChain(io.TeeReader(all, &read))
+	from := &failingReader{Reader: io.TeeReader(all, &read)}
+	chain, err := backup.NewChain(from)
 	if err == nil {
 		found.Restored, err = backup.Restore(in.ctx, scheduler.NewScope(scheduler.System), chain, true, selected, func(_ context.Context, g *backup.Group, state io.Reader) error {
 			mu.Lock()
@@ -169,6 +171,9 @@ func verify(in *storage, given []string, selected view.Selection, each func(name
 			return err
 		})
 		found.checked, found.bytes, found.files = chain.Head.Verdict.Checked, read.Load(), 1+chain.Older
+	}
+	if unread := from.failure.Load(); err == nil && unread != nil { // not even a part of that file can be sent to a node
+		err = *unread
 	}
 	return files, found, backupError(err)
 }
@@ -228,7 +233,7 @@ func newBackupRestore(a *app) *cobra.Command {
 			if err != nil {
 				return in.suggestOlder(err)
 			}
-			files = files[:found.files]
+			files = files[:min(found.files, len(files))]
 			if err := flaws(&found.Restored, "use another backup, or restore the others with --partial"); err != nil {
 				if !o.Partial {
 					return in.suggestOlder(err)
@@ -237,8 +242,11 @@ func newBackupRestore(a *app) *cobra.Command {
 			}
 			a.warnIfUnconfirmed(found.Unconfirmed)
 			if found.Groups == 0 && !o.All() {
-				return failure("the backup has no such group", "see fleetctl backup inspect "+quote.Operand(files[0]), httpapi.KindNotFound)
+				remedy := textIf(in.point != nil, "if it was removed, give an earlier time with --at; ")
+				remedy += "see fleetctl backup inspect " + quote.Operand(files[0])
+				return failure("the backup has no such group", remedy, httpapi.KindNotFound)
 			}
+			a.warnOfAbsent(o.Names, func(name string) bool { return names[name] })
 			if found.Groups == 0 && in.point != nil {
 				a.warn("the fleet had no groups at that point: choose an earlier one with --at")
 			}
@@ -275,6 +283,9 @@ func newBackupRestore(a *app) *cobra.Command {
 			}); err != nil {
 				return err
 			}
+			if o.DryRun && in.point != nil && (choice.at.IsZero() || choice.relative) {
+				fmt.Fprintln(a.errs, "to restore this very point later, give --at "+exactTime(in.point.End))
+			}
 			return a.printRestored(&done, o, refused)
 		},
 	}
@@ -291,6 +302,14 @@ func newBackupRestore(a *app) *cobra.Command {
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "restore the intact groups even if others are damaged or missing")
 	cmd.Flags().BoolVar(&o.PauseEffects, "pause-effects", false, "pause the effects of the restored groups until backup resume-effects; use this for rehearsals")
 	return cmd
+}
+
+// warnOfAbsent names the groups that were selected by name, and that a backup does not have.
+func (a *app) warnOfAbsent(selected []string, has func(name string) bool) {
+	if absent := slices.DeleteFunc(slices.Clone(selected), has); len(absent) > 0 {
+		a.warn("the backup lacks %s, which no restore of it can bring back: %s",
+			plural(len(absent), "selected group"), firstOf(absent, 20))
+	}
 }
 
 // warnOfPartial says what a restore with --partial leaves out.

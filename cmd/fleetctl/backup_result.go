@@ -35,6 +35,10 @@ func (a *app) printRestored(done *view.Restored, o view.RestoreOptions, refused 
 		a.warn("lookups of %s fail until you change or delete the extra rows: see fleetctl index duplicates",
 			plural(done.DuplicateKeys, "duplicate key"))
 	}
+	if done.Groups == 0 && done.Already > 0 && !o.DryRun {
+		a.warn("all groups were restored from this backup before, and keep their present states: " +
+			"to take them back again, remove them first")
+	}
 	var refusal error
 	if refused {
 		refusal = failure("the restore would be refused because of "+plural(done.DuplicateKeys, "duplicate key"),

@@ -148,6 +148,7 @@ func (c *Chain) nextFile() error {
 		c.ended = true // so that a caller who goes on after damage reaches the end
 		return fmt.Errorf("backup %s is based on no other, and has not all groups: %w", from.ID, ErrDamaged)
 	}
+	c.Older++
 	next, err := c.newReader()
 	c.ended = err != nil // a stream that is decrypted or joined would repeat its error forever
 	lacking := "some"
@@ -165,7 +166,6 @@ func (c *Chain) nextFile() error {
 			lacking, from.Base.ID, from.Base.Created.Format(TimeFormat), next.Head.ID, ErrNoBase)
 	}
 	c.present = next
-	c.Older++
 	return nil
 }
 

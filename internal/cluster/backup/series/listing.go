@@ -16,7 +16,7 @@ type Listing struct {
 	Series string
 	Files  []File // the oldest first, so parents come before their children
 
-	links map[string]File   // by ID, without marks
+	links map[string]File   // by ID, without marks and empty files
 	lacks map[string]string // by ID, the ID of the nearest ancestor that is missing
 }
 
@@ -46,7 +46,7 @@ func newListing(series string, files []File) *Listing {
 		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(string(a.Kind), string(b.Kind))) // a mark is last
 	})
 	for _, f := range files {
-		if _, repeated := l.links[f.ID]; f.Kind != Mark && !repeated {
+		if _, repeated := l.links[f.ID]; f.Kind != Mark && f.Size > 0 && !repeated {
 			l.lacks[f.ID] = l.missing(f)
 			l.links[f.ID] = f
 		}
@@ -94,7 +94,7 @@ func (l *Listing) Chain(f File) (chain []File, err error) {
 type missingError struct{ of, id string }
 
 func (e missingError) Error() string {
-	return fmt.Sprintf("point %s needs the file with the ID %s, which is missing", e.of, e.id)
+	return fmt.Sprintf("point %s needs the file with the ID %s, which is missing or empty", e.of, e.id)
 }
 
 func (missingError) Unwrap() error { return fs.ErrNotExist }

@@ -23,6 +23,11 @@ const (
 	maxSkipped = 60
 
 	surveyEvery = 10 * time.Minute
+	// probeEvery is how often the writer looks for its base, which costs much less than a listing. Whatever deletes files
+	// by their age, or all of them, takes the base first.
+	probeEvery = 30 * time.Second
+	// rivalFiles is how many new files of others show a second writer. A former one may still store a few.
+	rivalFiles = 5
 	// rebaseAfter is how long increments may fail before their parent is suspected.
 	rebaseAfter = 5 * time.Minute
 	// maxAdoptions is how often a new writer tries to read the newest file before it starts a base.
@@ -91,7 +96,7 @@ type plan struct {
 	catalog          ident.GroupID
 	interval, window time.Duration
 
-	increment, base, survey job
+	increment, base, survey, probe job
 
 	chain   *chain // or nil
 	pending *chain // a new base, which the next increment begins to use
@@ -108,6 +113,9 @@ type plan struct {
 	unremoved error
 	strays    []string // other series that nobody writes any more
 	loss      loss
+	written   map[string]bool // the IDs of the files that were begun since the last survey
+	surveyed  time.Time       // when that began
+	rivaled   bool            // another process has been writing this series
 }
 
 // A loss is what the listings have shown of files that were deleted or cut short while points needed them.
@@ -140,6 +148,9 @@ type outcome struct {
 func (p *plan) newFile(now moment, kind Kind, id string) File {
 	start := now.wall.UTC().Truncate(time.Millisecond)
 	p.order = max(p.order+1, start.UnixMilli())
+	if p.written != nil {
+		p.written[id] = true
+	}
 	return File{Series: p.series, Kind: kind, Start: start, End: start, Order: p.order, Catalog: p.catalog, ID: id}
 }
 
@@ -260,6 +271,9 @@ type survey struct {
 	began  moment
 	stored []File
 	newest File
+	// written has the IDs of the files that this writer has begun since the previous survey. It is nil for the first.
+	written map[string]bool
+	since   time.Time
 }
 
 // beginSurvey returns nil unless it is time to list the store.
@@ -268,7 +282,37 @@ func (p *plan) beginSurvey(now moment) *survey {
 		return nil
 	}
 	p.survey.running, p.survey.due = true, now.mono+surveyEvery
-	return &survey{began: now, stored: p.inUse(), newest: p.newest}
+	s := &survey{began: now, stored: p.inUse(), newest: p.newest, written: p.written, since: p.surveyed}
+	p.written, p.surveyed = make(map[string]bool), now.wall
+	return s
+}
+
+// showsRival reports whether another process has stored files of the series since the previous survey.
+func (s *survey) showsRival(own *Listing) bool {
+	others := 0
+	for _, f := range own.Files {
+		if s.written != nil && f.Start.After(s.since) && f.Start.Before(s.began.wall) && !s.written[f.ID] {
+			others++
+		}
+	}
+	return others >= rivalFiles
+}
+
+// beginProbe returns the base to look for now.
+func (p *plan) beginProbe(now moment) (File, bool) {
+	if p.chain == nil || !p.probe.ready(now) {
+		return File{}, false
+	}
+	p.probe.running = true
+	return p.chain.files[0], true
+}
+
+// endProbe leaves it to a survey to confirm a loss.
+func (p *plan) endProbe(now moment, missing bool) {
+	p.probe.succeed(now.mono + probeEvery)
+	if missing {
+		p.survey.due = 0
+	}
 }
 
 func (p *plan) inUse() (files []File) {
@@ -307,7 +351,7 @@ func (p *plan) observe(s *survey, all []*Listing) (expired []File) {
 	if broken || points > p.loss.points {
 		p.loss.noticed = s.began
 	}
-	p.loss.points = points
+	p.loss.points, p.rivaled = points, s.showsRival(own)
 	if p.pending != nil && isLost(p.pending.files[0]) {
 		p.pending = nil
 	}

@@ -80,7 +80,7 @@ func listingOf(text string) *Listing {
 			kind = Mark
 		}
 		files = append(files, File{Series: someSeries, Kind: kind, Start: at, End: at,
-			Order: int64(i + 1), ID: id, Parent: parent})
+			Order: int64(i + 1), ID: id, Parent: parent, Size: 1})
 	}
 	return newListing(someSeries, files)
 }

@@ -96,6 +96,10 @@ func (p *plan) problems(now moment, node, location string) (all []view.Problem) 
 		add("backup_damaged", "files of the continuous backup have disappeared, so some of its points cannot be restored",
 			"find out what deletes files in "+location+", such as a rule of the bucket; fleetctl backup ls shows what is left")
 	}
+	if p.rivaled {
+		add("backup_damaged", "another process writes the same series to "+location+", so a point may have its data instead",
+			"stop any fleet that runs on copies of the data directories, or give it another --backup-dir")
+	}
 	if err := cmp.Or(p.unremoved, p.survey.err); err != nil && p.listed {
 		add("backup_not_removed", fmt.Sprintf("old files of the continuous backup cannot be removed: %v", err),
 			"let node "+node+" list and delete in "+location+"; if the storage locks files, raise --backup-window")

@@ -126,6 +126,9 @@ func (w *Writer) step(ctx context.Context) (wait time.Duration) {
 	if s := t.beginSurvey(now); s != nil {
 		w.start(func() { w.survey(t, s) })
 	}
+	if base, ok := t.beginProbe(now); ok {
+		w.start(func() { w.probe(t, base) })
+	}
 	if file, ok := t.beginAdoption(now); ok {
 		w.start(func() { w.adopt(t, file) })
 	}
@@ -247,6 +250,16 @@ func (w *Writer) writeBase(t *term, task *task) {
 		}
 		t.endBase(now, o, err)
 	})
+}
+
+func (w *Writer) probe(t *term, base File) {
+	ctx, cancel := w.Exec.WithTimeout(t.ctx, probeEvery)
+	defer cancel()
+	from, err := w.Store.Open(ctx, base.Name())
+	if err == nil {
+		from.Close()
+	}
+	w.update(func(now moment) { t.endProbe(now, errors.Is(err, fs.ErrNotExist)) })
 }
 
 // adopt reads the newest file of an earlier writer.

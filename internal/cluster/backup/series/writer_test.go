@@ -1,6 +1,7 @@
 package series
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -135,7 +136,7 @@ func TestHazard490_ALostFileIsNoticedAndReplaced(t *testing.T) {
 			delete(n.bucket.objects, n.bucket.listing(NameOf(w.fleet.History)).Files[0].Name())
 			w.faults[basesFail] = true
 		})
-		time.Sleep(surveyEvery)
+		time.Sleep(2 * probeEvery)
 		if got := reason(n.writer); !strings.Contains(got, "no point that can be restored") {
 			t.Errorf("without its base: %q", got)
 		}
@@ -237,5 +238,43 @@ func TestHazard490_AFileThatCannotBeRemovedKeepsItsAncestors(t *testing.T) {
 				t.Errorf("a file has lost an ancestor: %t; the problems are %v", broken, problems)
 			}
 		})
+	})
+}
+
+func TestAnEmptyBaseIsNotContinued(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		n := w.nodes[0]
+		n.start()
+		time.Sleep(time.Minute)
+		n.stop()
+		w.do(func() { n.bucket.objects[n.bucket.listing(NameOf(w.fleet.History)).Files[0].Name()] = nil })
+		n.start()
+		time.Sleep(time.Minute)
+		problems := n.writer.Problems()
+		if bases, _ := n.stored(); bases != 2 || len(problems) != 1 || problems[0].Kind != "backup_damaged" {
+			t.Errorf("%d bases, and the problems %v", bases, problems)
+		}
+	})
+}
+
+func TestACopyOfTheFleetThatWritesTheSameSeriesIsReported(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		n := w.nodes[0]
+		n.start()
+		time.Sleep(2*surveyEvery + time.Minute)
+		if problems := n.writer.Problems(); problems != nil {
+			t.Fatal(problems)
+		}
+		w.do(func() {
+			files := n.bucket.listing(NameOf(w.fleet.History)).Files
+			for i, f := range files[len(files)-rivalFiles:] {
+				f.ID = fmt.Sprintf("c%015x", i)
+				n.bucket.objects[f.Name()] = []byte("of the copy")
+			}
+		})
+		time.Sleep(surveyEvery)
+		if problems := n.writer.Problems(); len(problems) != 1 || !strings.Contains(problems[0].Reason, "another process") {
+			t.Error(problems)
+		}
 	})
 }

@@ -190,3 +190,11 @@ func TestAWriterContinuesOnlyAChainWithItsOwnKeys(t *testing.T) {
 		})
 	}
 }
+
+func TestAContinuousBackupRefusesTheURLOfAnotherProvider(t *testing.T) {
+	b := fleet.Backups{Dir: "gs://bucket/shop", Continuous: time.Second}
+	if _, err := fleet.Open(t.Context(), fleet.Config{InMemory: true, Backups: b}); err == nil ||
+		!strings.Contains(err.Error(), "S3 API") {
+		t.Fatal(err)
+	}
+}
