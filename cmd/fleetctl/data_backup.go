@@ -44,6 +44,9 @@ func (e explainedBackup) Scan(ctx context.Context, s relation.Scan) iter.Seq2[re
 		for b, err := range e.Source.Scan(ctx, s) {
 			if errors.Is(err, backupsource.ErrIncomplete) {
 				err = httpapi.NewError(httpapi.KindUnhealthy, "use another backup, or leave out what is lost with --partial", err)
+			} else if errors.Is(err, backupsource.ErrRenamed) {
+				err = httpapi.NewError(httpapi.KindRefused, "add --as-stored, and combine the old and the new column "+
+					"with coalesce, or restore the backup and query that fleet", err)
 			} else if errors.Is(err, backupsource.ErrOtherVersion) {
 				err = httpapi.NewError(httpapi.KindRefused, "add --as-stored to see the data as it is stored, with its version, or restore the backup and query that fleet", err)
 			}

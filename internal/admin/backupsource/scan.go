@@ -73,6 +73,10 @@ func (c *scan) run() error {
 		c.request.Parts[i].Objects.Names = slices.Sorted(slices.Values(p.Objects.Names))
 		t := &c.request.Parts[i].Table
 		c.checks = append(c.checks, c.newVersionCheck(t))
+		err := c.checks[i].checkRenames(t)
+		if err != nil {
+			return err
+		}
 		r, err := projection.NewReader(t, nil)
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
@@ -14,6 +15,9 @@ import (
 
 // ErrOtherVersion is the error of a scan that reads the fields of a row or state whose version is not the current one. See Source.AsStored.
 var ErrOtherVersion = errors.New("a migration cannot be applied without the program")
+
+// ErrRenamed is the error of a scan that reads a column whose values may be stored under another name.
+var ErrRenamed = errors.New("a rename cannot be applied without the program")
 
 // AsStored returns a source that shows rows and states of all versions. Each of its tables ends with a column that has the version.
 func (s *Source) AsStored() *Source {
@@ -89,6 +93,34 @@ func (s *Source) newVersionCheck(t *relation.Table) versionCheck {
 		v.read[0] = slices.ContainsFunc(t.Columns, func(c relation.Column) bool { return !c.Builtin })
 	}
 	return v
+}
+
+// checkRenames refuses a part that reads a column which some rows lack, and leaves out a stored field that the program
+// no longer has. The backup does not say whether that field is the column's old name, and if it is, a sum would be
+// wrong. A part that reads all such fields, as an export does, loses nothing.
+func (v *versionCheck) checkRenames(t *relation.Table) error {
+	if !v.refuses || v.found == nil || v.found.isMap {
+		return nil
+	}
+	var unread []string
+	for name, f := range v.found.fields {
+		isRead := slices.ContainsFunc(t.Columns, func(c relation.Column) bool { return !c.Builtin && c.Field == name })
+		if !f.declared && !isRead {
+			unread = append(unread, name)
+		}
+	}
+	if len(unread) == 0 {
+		return nil
+	}
+	slices.Sort(unread)
+	for _, c := range t.Columns {
+		f := v.found.fields[c.Field]
+		if !c.Builtin && f != nil && f.declared && f.present < v.found.complete {
+			return fmt.Errorf("some rows of %s in the backup lack the column %s, and may have it under an old name (%s): %w",
+				t.Name, c.Name, strings.Join(unread, ", "), ErrRenamed)
+		}
+	}
+	return nil
 }
 
 // notes returns the warnings about the columns of a part.

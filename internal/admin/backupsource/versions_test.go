@@ -2,6 +2,7 @@ package backupsource
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/state/projection"
 )
 
 type price struct{ ID, Amount int }
@@ -113,4 +115,45 @@ func TestTimesInsideJSONNeedNoShape(t *testing.T) {
 		}
 	}
 	expect(t, got, `[{"At":"2026-07-01 10:00:00","Text":"2026-07-01T09:00:00Z"} {"At":"2026-07-01T10:00:00Z","Text":"2026-07-01T09:00:00Z"}]`)
+}
+
+func TestASumDoesNotLeaveOutARenamedField(t *testing.T) {
+	t.Parallel()
+	type renamed struct{ ID, Cents int }
+	fleettest.Synctest(t, func(t *testing.T) {
+		first, put := newShops(1)
+		node := fleettest.Start(t, 1, first).Node(0)
+		_, err := put.Call(t.Context(), node, "old", price{1, 3})
+		must(t, err)
+		second := group.DefineObject("shop", func() *price { return new(price) })
+		group.Table(second, "prices", func(p renamed) int { return p.ID })
+		s := open(t, withHead(t, backupOf(t, node), func(h *backup.Head) {
+			h.Program.Tables = projection.Describe(map[string]group.Type{"shop": second})
+		}))
+
+		read := func(s *Source, columns ...string) (contents, error) {
+			table := *relation.Find(s.tables, "shop_prices")
+			table.Columns = slices.DeleteFunc(slices.Clone(table.Columns), func(c relation.Column) bool {
+				return !slices.Contains(columns, c.Name)
+			})
+			return collect(t.Context(), s, relation.Scan{Parts: []relation.Part{{Table: table}}, Partial: true})
+		}
+		_, err = read(s, "cents")
+		if !errors.Is(err, ErrRenamed) {
+			t.Errorf("a scan of only the new column ends with %v", err)
+		}
+		for _, c := range []struct {
+			source  *Source
+			columns []string
+			want    string
+		}{
+			{s, []string{"id"}, "[map[id:1 object:old]]"},
+			{s, []string{"cents", "amount"}, "[map[amount:3 cents:NULL object:old]]"},
+			{s.AsStored(), []string{"cents"}, "[map[cents:NULL object:old]]"},
+		} {
+			got, err := read(c.source, c.columns...)
+			must(t, err)
+			expect(t, got.rows["shop_prices"], c.want)
+		}
+	})
 }
