@@ -363,17 +363,20 @@ const ProblemIsolated = "node_isolated"
 // Problem is something that an operator should know, with a remedy.
 type Problem struct {
 	// Kind is one of these:
-	// no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_isolated, link_broken, link_lossy,
-	// node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice,
-	// groups_limit, lingering_limit,
-	// groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ,
-	// timer_failing, timer_failed,
-	// effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed,
-	// removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, fleet_name_differs, join_list_outdated,
-	// starting, certificate, address_unresolved, udp_blocked, gossip_blocked, releases_differ, tokens_differ,
-	// index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind,
-	// history_short, global_index_duplicates, global_index_stuck, global_index_lag, global_index_differs,
-	// global_index_interrupted, global_index_unknown, consumer_incomplete, consumer_removed.
+	// address_shared, address_unresolved, archive_at_risk, backup_damaged, backup_failed, backup_incomplete,
+	// backup_not_removed, backup_orphaned, backup_stale, call_stuck, calls_failing, catalog_no_leader,
+	// catalog_recovered_twice, catalog_replaced, certificate, clock_differs, consumer_behind, consumer_incomplete,
+	// consumer_removed, consumer_unknown, data_removed, disk_full, disk_low, disk_slow, effect_failing,
+	// effect_stuck, effects_paused, fields_dropped, fields_unknown, fleet_name_differs, global_index_differs,
+	// global_index_duplicates, global_index_interrupted, global_index_lag, global_index_stuck, global_index_unknown,
+	// gossip_blocked, groups_limit, groups_unknown, history_short, identity, index_duplicates, index_unknown,
+	// infeasible, join_list_outdated, key_changed, limits, lingering_limit, link_broken, link_lossy, member_failed,
+	// members_differ, members_late, members_unresponsive, memory_short, message_waiting, moves_paused, no_leader,
+	// no_quorum, node_dead, node_isolated, node_joining, node_slow, node_unreachable, not_an_object, not_joined,
+	// other_fleet, process_killed, releases_differ, reload_refused, removal_pending, repair_held,
+	// restore_incomplete, rewind_waits, setting_ignored, starting, state_mismatch, state_not_saved, table_failing,
+	// table_limit, table_unknown, tables_full, timer_failed, timer_failing, timers_late, timers_wait, tokens_differ,
+	// too_few_members, transaction_waiting, udp_blocked.
 	Kind   string `json:"kind"`
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`

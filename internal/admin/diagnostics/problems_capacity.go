@@ -14,7 +14,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
-const groupsLimit, lingeringLimit = "groups_limit", "lingering_limit"
+const (
+	groupsLimit    = "groups_limit"
+	lingeringLimit = "lingering_limit"
+)
 
 // isNearLimit reports whether 90% of a limit are used. A limit below 10 is most likely meant to be reached.
 func isNearLimit(used, limit int) bool { return limit >= 10 && used >= limit-limit/10 }
