@@ -71,8 +71,8 @@ func (n *Node) checkAllAnswered(ctx context.Context, f view.EffectFilter, change
 // SkipItem takes one item out of the pending batch of a consumer for good, also if the object has ended. The consumer then gets the other items at once.
 // An attempt that is running may still deliver the item. The item stays in its stream.
 //
-// The errors are those of a command of the group, and [group.ErrInvalidArgument] if no pending batch has the item, if its bare number is in several
-// batches, or until an upgrade from release 4 is complete.
+// The errors are those of a command of the group, and [group.ErrInvalidArgument] if no pending batch has the item,
+// or if its bare number is in several batches.
 func (n *Node) SkipItem(ctx context.Context, which view.ConsumerItem) error {
 	position, err := group.ParsePosition(which.Item)
 	if err != nil || which.Group == "" || which.Consumer == "" || position.Number == 0 {

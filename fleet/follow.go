@@ -16,7 +16,7 @@ import (
 // is changed again, and backups include it. A fleet can have 64 rules.
 //
 // The error is [group.ErrInvalidArgument] if the rule is not valid, and [group.ErrUnknownType] if no node has its type. It is [ErrRefused] if
-// there are too many rules, or an upgrade from release 5 is not complete.
+// there are too many rules.
 func (n *Node) SetFollowRule(ctx context.Context, rule view.FollowRule) error {
 	return failed(n.do(ctx, control.Request{Follow: &rule}), "set the rule for following callers")
 }

@@ -39,8 +39,7 @@ func (n *Node) GroupConfig(ctx context.Context, name string) (c group.Config, er
 // happen after the result was stored and the answer was lost: change should set values, not add to them. If it returns an error, nothing
 // is stored, and ChangeGroupConfig returns that error.
 //
-// After another error, GroupConfig may show a change that the members do not use: repeat the call. Until an upgrade from
-// release 3 is complete, two changes at the same moment can overwrite each other.
+// After another error, GroupConfig may show a change that the members do not use: repeat the call.
 func (n *Node) ChangeGroupConfig(ctx context.Context, name string, change func(*group.Config) error) error {
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()

@@ -14,7 +14,7 @@ type Attempt struct {
 	// Number counts the calls from 1. It is not stored, so it begins again after a change of the leader or a restart.
 	Number int
 	// Age is the time from the command that started the effect to the beginning of this call. It goes on through changes of the leader, restarts and
-	// restores. Only for an effect that was started before an upgrade from release 3 was complete, it begins again like Number.
+	// restores.
 	Age time.Duration
 }
 
@@ -32,8 +32,8 @@ func AttemptOf(ctx context.Context) Attempt { return Attempt(typedef.AttemptOf(c
 // [Consumer] that gives up skips its batch; see [SkipItem] for one item.
 //
 // Until the command is committed, the effect is pending and can be tried again, for example by the next leader. The attempt counts as an ordinary failure if the
-// command fails in an object, if a member's build lacks it in a state machine, if it belongs to another type, or until an upgrade from release 3 is complete. In a state
-// machine, an error of the command is only logged.
+// command fails in an object, if a member's build lacks it in a state machine, or if it belongs to another type.
+// In a state machine, an error of the command is only logged.
 func (o *Operation[S, A, R]) GiveUp(arg A) error { return o.core.endEffect(&arg, false) }
 
 // Finish hands the result of an [Effect] to this command. The function of the effect must return what Finish returns.

@@ -25,7 +25,7 @@ type Config struct {
 	UnloadAfter time.Duration `msgpack:"un,omitempty"`
 	// LeaseDrift lets the leader answer queries without asking its followers. It is how far two clocks may drift apart
 	// during one election timeout; if they drift further, a query may return an old state. Default 0: the leader asks. Do not
-	// use it on virtual machines that may be paused. It can be changed for an existing group, unless the fleet still has nodes of release 5.
+	// use it on virtual machines that may be paused. It can be changed for an existing group.
 	// See also [Definition.LeaseDrift].
 	LeaseDrift time.Duration `msgpack:"ld,omitempty"`
 	// SessionTTL is how long after a node's last command the group remembers which of its commands were applied. Default

@@ -105,7 +105,7 @@ type Cloner[S any] interface {
 }
 
 // A Rebuilder is a *S with fields that are not in snapshots. Rebuild is called after each restore, to derive them from the
-// rest. It can also fill in what snapshots of older releases lack, such as the map of a new field.
+// rest. It can also fill in what snapshots of your earlier builds lack, such as the map of a new field.
 type Rebuilder interface {
 	Rebuild() error
 }
@@ -122,8 +122,9 @@ type Rebuilder interface {
 // nested 500 deep, where each struct, pointer, slice and map counts: a linked list can have 249 elements. A state that is deeper cannot be saved,
 // and fleetctl doctor names it. A [Snapshotter] is free of all these rules.
 //
-// A [time.Time] comes back in UTC. A [math/big.Float] keeps its value, precision and rounding mode, but not its accuracy; inside a value of type any, and until
-// an upgrade from release 3 is complete, it is rounded. Other types that encode themselves keep what their methods keep: a [net.IP] comes back with 16 bytes, and a
+// A [time.Time] comes back in UTC. A [math/big.Float] keeps its value, precision and rounding mode, but not its accuracy;
+// inside a value of type any, it is rounded. Other types that encode themselves keep what their methods keep:
+// a [net.IP] comes back with 16 bytes, and a
 // [regexp.Regexp] without Longest.
 //
 // Arguments and results of operations follow the same rules, but may contain values of type any. These are decoded as bool,

@@ -48,7 +48,7 @@ var (
 	ErrUnknownType = errortable.ErrUnknownType
 	// ErrWrongType means that the operation belongs to another type than the group.
 	ErrWrongType = errortable.ErrWrongType
-	// ErrUnknownOperation means that the group's type has no such operation, or that a node runs an older release.
+	// ErrUnknownOperation means that the group's type has no such operation, or that a node runs an older build.
 	ErrUnknownOperation = errortable.ErrUnknownOperation
 	// ErrInvalidArgument means that an argument has the wrong form.
 	ErrInvalidArgument = errortable.ErrInvalidArgument

@@ -15,7 +15,7 @@ import (
 // A Position names an item of a stream. The zero value is before the oldest item that is kept.
 type Position struct {
 	// Incarnation is another one for the items that are appended after the object has ended, or was restored or recovered. Their numbers may have been
-	// used before. It also changes once in a stream that release 4 created, when all nodes are upgraded. 0 stands for whichever item has the number now.
+	// used before. 0 stands for whichever item has the number now.
 	Incarnation uint64
 	Number      uint64
 }

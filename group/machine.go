@@ -84,7 +84,7 @@ type Machine interface {
 	// be equal bytes.
 	Snapshot() (write func(io.Writer) error, err error)
 
-	// Restore replaces the whole state by one that Snapshot wrote, possibly in an older release. The machine is not used
+	// Restore replaces the whole state by one that Snapshot wrote, possibly in an earlier build. The machine is not used
 	// after an error.
 	Restore(r io.Reader) error
 }

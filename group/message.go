@@ -61,7 +61,7 @@ type Reply[A, R any] struct {
 	Arg    A      // of the message
 	Result R
 	Error  string // the text of the error, empty if the command has succeeded
-	// ErrorID tells [Reply.Is] which errors the command's error has wrapped. It is opaque, and is empty in replies from before release 5.
+	// ErrorID tells [Reply.Is] which errors the command's error has wrapped. It is opaque, and may be empty.
 	ErrorID string `msgpack:",omitempty" json:",omitempty" raftfleet:"optional"`
 }
 

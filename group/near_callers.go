@@ -7,8 +7,7 @@ package group
 // A call comes from the zone of the node that is called. Commands, transactions and queries count, except queries with [Local] or [Stale].
 // [Placement], drains and the health of nodes come first. Operators can override the choice with fleet.Node.SetFollowRule.
 //
-// Adding or removing this call also affects existing groups. It has no effect until an upgrade from release 5 is complete. Call it in package
-// variables. It returns d.
+// Adding or removing this call also affects existing groups. Call it in package variables. It returns d.
 func (d *Definition[S]) LeadNearCallers() *Definition[S] {
 	d.core.mustBeOpen()
 	d.core.nearCallers = true

@@ -45,7 +45,7 @@ const shortestPeriod = 100 * time.Millisecond
 // The timer goes on until it is canceled or replaced, or the group ends. Its own command can do each of these. An error does not end it: an object
 // tries the command again as for any timer, but only until its next time. Like any timer, it keeps [OnDemand].RemoveAfter from ending the group.
 //
-// The error is [ErrInvalidArgument] if every is less than 100 ms, and [ErrStateMismatch] until an upgrade from release 3 is complete.
+// The error is [ErrInvalidArgument] if every is less than 100 ms.
 func (o *Operation[S, A, R]) ScheduleEvery(meta Meta, key string, first time.Time, every time.Duration, arg A) error {
 	return o.core.scheduleEvery(&meta, key, first, every, &arg)
 }

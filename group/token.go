@@ -17,7 +17,7 @@ var errNeedUpgrade = fmt.Errorf("need a release after 3 on all nodes: finish the
 // [Operation.GiveUp]. To pass a name on, put it into the argument. A call that repeats a key or a [CommandID] runs nothing: it gets the first answer,
 // also with another token.
 //
-// The error is [ErrInvalidArgument] outside of a command, as in a query, and [ErrStateMismatch] until an upgrade from release 3 is complete.
+// The error is [ErrInvalidArgument] outside of a command, as in a query.
 func TokenName(meta Meta) (string, error) {
 	switch {
 	case meta.command().Outbox == nil:

@@ -24,14 +24,13 @@ func TestReference(t *testing.T) {
 			return documents.Flags(cmd.LocalFlags())
 		}
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			key := ""
-			if keys[f.Name] {
-				key = f.Name
+			if !keys[f.Name] && f.Name != "config" {
+				t.Errorf("the page says that each flag has a key of the same name in the file, but --%s has none", f.Name)
 			}
 			name, byDefault, meaning := documents.Flag(f)
-			rows = append(rows, []string{name, documents.Code(environmentName(f.Name)), documents.Code(key), byDefault, meaning})
+			rows = append(rows, []string{name, documents.Code(environmentName(f.Name)), byDefault, meaning})
 		})
 		return "The flags are listed under [Settings](#settings).\n\n"
 	}))
-	documents.Generated(t, page, "settings", documents.Table([]string{"Flag", "Variable", "File key", "Default", "Meaning"}, rows))
+	documents.Generated(t, page, "settings", documents.Table([]string{"Flag", "Variable", "Default", "Meaning"}, rows))
 }

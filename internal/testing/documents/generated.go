@@ -137,6 +137,44 @@ func CommandSections(parent *cobra.Command, flags func(*cobra.Command) string) s
 	return b.String()
 }
 
+// CommandSynopses is like CommandSections, but leaves the explanations and examples to --help. It returns the flags for
+// which isShared is true in a table of their own, and only names them beside each command.
+func CommandSynopses(root *cobra.Command, isShared func(*pflag.Flag) bool) (sections, sharedFlags string) {
+	s := synopses{isShared: isShared, shared: pflag.NewFlagSet("shared", pflag.PanicOnError)}
+	s.addBelow(root)
+	return s.text.String(), Flags(s.shared)
+}
+
+type synopses struct {
+	isShared func(*pflag.Flag) bool
+	shared   *pflag.FlagSet
+	text     strings.Builder
+}
+
+func (s *synopses) addBelow(parent *cobra.Command) {
+	for _, cmd := range subcommands(parent) {
+		level := min(len(strings.Fields(cmd.CommandPath())), 3)
+		fmt.Fprintf(&s.text, "%s %s\n\n%s.\n\n", strings.Repeat("#", level), cmd.CommandPath(), Prose(cmd.Short))
+		usage, own := strings.TrimSuffix(cmd.UseLine(), " [flags]"), pflag.NewFlagSet("own", pflag.PanicOnError)
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden || !s.isShared(f) {
+				own.AddFlag(f)
+				return
+			}
+			if s.shared.Lookup(f.Name) == nil {
+				s.shared.AddFlag(f)
+			}
+			value, _ := pflag.UnquoteUsage(f)
+			usage += " [" + strings.TrimSpace("--"+f.Name+" "+strings.TrimSuffix(value, "Array")) + "]"
+		})
+		if usage != cmd.CommandPath() {
+			s.text.WriteString(block(usage))
+		}
+		s.text.WriteString(Flags(own))
+		s.addBelow(cmd)
+	}
+}
+
 func subcommands(parent *cobra.Command) (all []*cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		if cmd.IsAvailableCommand() {
