@@ -15,6 +15,20 @@
 // their own (space.go, space_check.go). So do runs on a platform, which replaces the machines of a
 // fleet (platform.go, platform_check.go), and runs in which an operator follows the runbooks (runbooks.go).
 //
+// # Seeds
+//
+// One seed in five simulates objects. Two seeds in seven use settings that let a group stop its
+// heartbeats between calls.
+//
+// From seed 1,000,000,000,000 on, fleets have 11 to 15 nodes, which is too many for heartbeats
+// between all pairs. These fleets use copysets, and operators change their limit.
+//
+// From seed 2,000,000,000,000 on, also in models on the simulator, only three nodes hold the catalog,
+// at least two others subscribe to it, and each node caches only two routes, unless the case counts
+// round trips. The tests named TestHazard431_… run scripts on such fleets. They stop or replace all
+// holders, recover the catalog, and change groups and indexes while a subscriber is away. They must
+// catch the planted bugs that name them in mutants/subscribers.go.
+//
 // # Checks
 //
 // After every event the run checks what has changed:
