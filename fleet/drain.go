@@ -14,8 +14,8 @@ import (
 )
 
 // Drain starts the drain of a node, by name or id: its leaderships and members move to other nodes. DrainProgress
-// returns how far it is. The drain holds until Undrain, also if the node restarts, is declared dead or leaves the list of nodes.
-// [view.Node.Drained] reports it. The error is ErrRefused for a dead node.
+// returns how far it is. The drain holds until Undrain, also if the node restarts, is declared dead or leaves the list
+// of nodes. [view.Node.Drained] reports it. The error is ErrRefused for a dead node.
 //
 // A program drains its own node with Deactivate or Shutdown. That drain ends with the next Activate.
 func (n *Node) Drain(ctx context.Context, node string) error {

@@ -12,8 +12,9 @@ import (
 )
 
 // CancelTimers removes timers of a group for good, and returns how many. The group is not told. [Node.Timers] lists its timers, and
-// which of them wait for a build. The errors are those of a command, and [group.ErrInvalidArgument] if the filter lacks Group or Operation, or has both
-// Key and Waiting. After an error some timers may be canceled, and it can be called again.
+// which of them wait for a build. The errors are those of a command, and [group.ErrInvalidArgument] if the filter
+// lacks Group or Operation, or has both Key and Waiting. After an error some timers may be canceled, and it can be
+// called again.
 func (n *Node) CancelTimers(ctx context.Context, f view.TimerFilter) (canceled int, err error) {
 	if f.Group == "" || f.Operation == "" || f.Waiting && f.Key != "" {
 		return 0, fmt.Errorf("fleet: cancel timers: name their group and their operation, and either a key or those that wait: %w", group.ErrInvalidArgument)

@@ -53,9 +53,9 @@ import (
 // exist while fn holds it.
 //
 // tx is safe for concurrent use, and makes its calls one at a time. Queries ignore [Stale], [Local] and [AnyMember], and those with [AsOf] are no part
-// of the transaction. The error is [ErrInvalidArgument] for a watch, a state machine, [Transact], [WithKey] or [WithCommandID],
-// and for a call after fn has returned or its object has had an [End]. If c is a tx itself, fn becomes a part of that
-// transaction. If it then fails after a command, the whole transaction fails.
+// of the transaction. The error is [ErrInvalidArgument] for a watch, a state machine, [Transact], [WithKey] or
+// [WithCommandID], and for a call after fn has returned or its object has had an [End]. If c is a tx itself, fn
+// becomes a part of that transaction. If it then fails after a command, the whole transaction fails.
 func Atomically[R any](ctx context.Context, c Caller, fn func(tx Caller) (R, error)) (R, error) {
 	return atomically(ctx, c, nil, fn)
 }

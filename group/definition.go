@@ -122,10 +122,9 @@ type Rebuilder interface {
 // nested 500 deep, where each struct, pointer, slice and map counts: a linked list can have 249 elements. A state that is deeper cannot be saved,
 // and fleetctl doctor names it. A [Snapshotter] is free of all these rules.
 //
-// A [time.Time] comes back in UTC. A [math/big.Float] keeps its value, precision and rounding mode, but not its accuracy;
-// inside a value of type any, it is rounded. Other types that encode themselves keep what their methods keep:
-// a [net.IP] comes back with 16 bytes, and a
-// [regexp.Regexp] without Longest.
+// A [time.Time] comes back in UTC. A [math/big.Float] keeps its value, precision and rounding mode, but not its
+// accuracy; inside a value of type any, it is rounded. Other types that encode themselves keep what their methods
+// keep: a [net.IP] comes back with 16 bytes, and a [regexp.Regexp] without Longest.
 //
 // Arguments and results of operations follow the same rules, but may contain values of type any. These are decoded as bool,
 // int64, uint64 (above the range of int64), float64, string, []byte, [time.Time], []any or map[string]any. Times are decoded

@@ -11,8 +11,8 @@ import (
 // maxStateVersion is the highest version that [Migrate] takes. Snapshots have one byte for it.
 const maxStateVersion = 200
 
-// Migrate lets a program read the states of its earlier builds, in which fields had other names or types. Keep the old type, and
-// convert it:
+// Migrate lets a program read the states of its earlier builds, in which fields had other names or types. Keep the old
+// type, and convert it:
 //
 //	var rooms = group.Migrate(group.Define("room", newRoom), 1, func(old *roomV1) (*Room, error) {
 //		return &Room{Members: old.Users}, nil
