@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -166,7 +167,7 @@ func (n *Node) openAdmin() error {
 		Addr: n.cfg.Admin, Token: n.cfg.AdminToken, AllowedHosts: n.cfg.AdminHosts, TLS: n.certificates.ForAdmin(), Logger: n.log, MaxWatches: n.cfg.AdminMaxWatches, Refusals: &n.refusals,
 		Registerer: n.cfg.Registerer, Collectors: n.metrics.Collectors(), GroupMetrics: n.cfg.GroupMetrics, Profiles: n.cfg.AdminProfiles,
 		OnUndelivered: n.outcomes.Retract, ReliesOnVoters: n.inspector.ReliesOnVoters,
-		FleetName: func() string { return n.bootstrap.NameOfFleet() },
+		FleetName: func() string { return cmp.Or(n.bootstrap.NameOfFleet(), n.cfg.FleetName) },
 	})
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		ExplainUnreached: n.inspector.ExplainUnreached,
 		Voter:            bootstrap.Voter{Store: n.store}, Entering: scheduler.NewLock(), Fleet: identity.Fleet,
 		FleetName: cfg.FleetName, Feed: n.feed, Holders: cmp.Or(parts.Holders, feed.MaxHolders),
-		AdvertisesName: machine.HasName(cfg.AdvertiseGossip),
+		FindsAddress: machine.FindsAddress(cfg.Gossip, cfg.AdvertiseGossip),
 	}
 	if err := n.bootstrap.OpenName(); err != nil {
 		return nil, err

@@ -93,8 +93,8 @@ const startPatience = time.Second
 
 // settleFirst gives the node its first address. A slow lookup goes on in the background.
 func (g *Gossip) settleFirst() error {
-	if g.config.Advertise == "" && g.bindIP.IsUnspecified() {
-		g.resolveSeeds() // the routes to them decide
+	if g.bindIP.IsUnspecified() && g.config.movable(g.bindIP) {
+		g.resolveSeeds() // the routes to them may decide
 	}
 	if g.config.Advertise == "" || !g.config.movable(g.bindIP) {
 		return g.settle()
@@ -118,16 +118,35 @@ func (g *Gossip) settleFirst() error {
 func (g *Gossip) settle() error {
 	ctx, cancel := context.WithTimeout(g.ctx, dnsTimeout)
 	defer cancel()
-	host, port, err := g.config.advertiseAddr(ctx, cmp.Or(g.usedAddr(), g.config.LastAddr))
+	host, port, err := g.config.advertiseAddr(ctx, cmp.Or(g.usedAddr(), g.config.LastAddr), g.bindIP)
 	g.life.Lock()
 	defer g.life.Unlock()
 	if g.ctx.Err() != nil || g.gone {
 		return nil
 	}
-	if g.config.Advertise == "" && g.bindIP.IsUnspecified() {
+	if g.bindIP.IsUnspecified() && (g.config.Advertise == "" || g.isLocalAlias(host)) {
 		host, err = g.chooseHost()
 	}
 	return g.takeAddr(host, port, err)
+}
+
+// isLocalAlias reports whether the advertised name has resolved to loopback although other nodes are on other machines.
+// Debian gives each machine's own name the address 127.0.1.1.
+func (g *Gossip) isLocalAlias(ip string) bool {
+	if !net.ParseIP(ip).IsLoopback() || !g.config.movable(g.bindIP) {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	last, err := netip.ParseAddrPort(g.config.LastAddr)
+	return (err == nil && !last.Addr().IsLoopback()) || slices.ContainsFunc(g.seeds, func(s seed) bool {
+		return slices.ContainsFunc(s.resolved, func(addr string) bool { return !isLoopback(addr) })
+	})
+}
+
+func isLoopback(addr string) bool {
+	at, _ := netip.ParseAddrPort(addr)
+	return at.Addr().IsLoopback()
 }
 
 // usedAddr is like Addr, but empty while memberlist does not run.
@@ -269,8 +288,8 @@ func (t *transport) advertised(host string, port int) (net.IP, int, error) {
 }
 
 // advertiseAddr resolves Advertise. It returns an empty host if that is not set, and port 0 if it
-// has none. If a name has several addresses, it keeps the one in use.
-func (c *Config) advertiseAddr(ctx context.Context, used string) (host string, port int, err error) {
+// has none. Of several addresses, it takes the bound one, or else the one in use, or else one of the bound family.
+func (c *Config) advertiseAddr(ctx context.Context, used string, bound net.IP) (host string, port int, err error) {
 	if c.Advertise == "" {
 		return "", 0, nil
 	}
@@ -286,11 +305,18 @@ func (c *Config) advertiseAddr(ctx context.Context, used string) (host string, p
 	if err != nil {
 		return "", 0, fmt.Errorf("advertised gossip address %s: %w", c.Advertise, err)
 	}
-	at := slices.IndexFunc(ips, func(ip net.IPAddr) bool { now, _, _ := net.SplitHostPort(used); return ip.IP.String() == now })
-	if at < 0 {
-		at = max(0, slices.IndexFunc(ips, func(ip net.IPAddr) bool { return ip.IP.To4() != nil }))
+	usedHost, _, _ := net.SplitHostPort(used)
+	wantsFour := bound.To4() != nil || bound.IsUnspecified()
+	for _, fits := range []func(net.IPAddr) bool{
+		func(a net.IPAddr) bool { return a.IP.Equal(bound) },
+		func(a net.IPAddr) bool { return a.IP.String() == usedHost },
+		func(a net.IPAddr) bool { return (a.IP.To4() != nil) == wantsFour },
+	} {
+		if at := slices.IndexFunc(ips, fits); at >= 0 {
+			return ips[at].IP.String(), int(n), nil
+		}
 	}
-	return ips[at].IP.String(), int(n), nil
+	return ips[0].IP.String(), int(n), nil
 }
 
 // resolve looks a name up. Its errors mention DNS.
@@ -313,6 +339,6 @@ func (c *Config) resolve(ctx context.Context, host string) ([]net.IPAddr, error)
 var (
 	errDNS         = errors.New("DNS") // distinguishes failed lookups from invalid addresses
 	errUnknownName = fmt.Errorf("%w does not know the name", errDNS)
-	errUnanswered  = fmt.Errorf("%w has not answered yet", errDNS)
+	errUnanswered  = &plainError{"DNS has not answered yet", errors.Join(errDNS, &net.DNSError{IsTimeout: true})}
 	errNoAddress   = errors.New("this node has no address yet")
 )

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"github.com/raftfleet/raftfleet/internal/testing/offline"
 )
 
@@ -95,5 +97,26 @@ func TestStartsAtOneClockReadingAreOrdered(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	if first, second := startTime(now), startTime(now); second <= first {
 		t.Errorf("%d follows %d", second, first)
+	}
+}
+
+func TestANameWithBothFamiliesIsAdvertisedAsItIsBound(t *testing.T) {
+	c := Config{Advertise: "a.test:1", lookup: func(context.Context, string) ([]net.IPAddr, error) {
+		return []net.IPAddr{{IP: net.ParseIP("fd00::1")}, {IP: net.ParseIP("10.0.0.1")}}, nil
+	}}
+	for bound, want := range map[string]string{"0.0.0.0": "10.0.0.1", "fd00::1": "fd00::1", "fd00::2": "fd00::1"} {
+		if got, _, err := c.advertiseAddr(t.Context(), "", net.ParseIP(bound)); got != want {
+			t.Errorf("bound to %s: %s, %v", bound, got, err)
+		}
+	}
+}
+
+func TestOnlyTheMachinesOwnNameStandsForThisNode(t *testing.T) {
+	g := &Gossip{config: Config{Bind: "0.0.0.0:7946"}, bindIP: net.IPv4zero}
+	g.addr, g.list = "10.0.0.1:7946", new(memberlist.Memberlist)
+	for entry, want := range map[string]bool{"n0:7946": true, "n0:7956": false, "localhost:7946": false} {
+		if got := g.isOwnName(entry, []string{"127.0.1.1:7946"}); got != want {
+			t.Errorf("%s: %t", entry, got)
+		}
 	}
 }

@@ -18,8 +18,8 @@ type Config struct {
 
 	// Bind is the host:port to listen on, with UDP and TCP. Port 0 lets the system
 	// choose. An empty host, 0.0.0.0 or :: listens on all addresses. Without Advertise, the node then
-	// advertises the address from which the kernel would reach Join, or else that of the default route. It prefers
-	// private addresses, and keeps its choice for as long as the machine has that address.
+	// advertises the address from which the kernel would reach Join, or else a private one, preferably that of
+	// the default route. It keeps its choice for as long as the machine has that address.
 	Bind string
 
 	// Advertise is the host or host:port at which other nodes reach this node. The
@@ -27,7 +27,7 @@ type Config struct {
 	Advertise string
 
 	// LastAddr is the result of Gossip.Addr in an earlier process, or empty. If Advertise is a name that DNS does not
-	// resolve at the start, the node uses this address meanwhile.
+	// resolve at the start, the node uses this address meanwhile. Without Advertise, it prefers this address to a guess.
 	LastAddr string
 
 	// Join lists host:port of some nodes of the fleet. They are tried at the start, and

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -45,9 +46,10 @@ type Gossip struct {
 	again  *time.Timer // repeats the last news about this node; guarded by life
 	gone   bool        // Leave was called; written with life and mu held
 
-	instance        // written with life and mu held, so either lock is enough to read it
-	bindIP   net.IP // bindIP and bindPort are guarded by life
-	bindPort int
+	instance            // written with life and mu held, so either lock is enough to read it
+	bindIP   net.IP     // never changes
+	bindPort int        // guarded by life
+	routed   netip.Addr // the last own address that had the route to a seed; guarded by life
 
 	closing  sync.Once
 	closeErr error

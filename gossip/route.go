@@ -20,9 +20,9 @@ type candidate struct {
 
 const (
 	privateToSeed = iota
+	publicToSeed
 	privateByDefault
 	privateElsewhere
-	publicToSeed
 	publicByDefault
 	publicElsewhere
 	// onLocalBridge is the last resort, because every machine of a fleet may have the same address there.
@@ -44,7 +44,11 @@ func (g *Gossip) chooseHost() (string, error) {
 	for _, s := range g.seeds {
 		seeds = append(seeds, s.resolved...)
 	}
-	used, _ := netip.ParseAddrPort(g.addr)
+	seeds = slices.DeleteFunc(seeds, func(addr string) bool { return addr == g.addr }) // it would confirm any guess
+	used, err := netip.ParseAddrPort(g.addr)
+	if err != nil {
+		used, _ = netip.ParseAddrPort(g.config.LastAddr)
+	}
 	g.mu.Unlock()
 	all, err := candidates(seeds)
 	if err != nil {
@@ -53,17 +57,25 @@ func (g *Gossip) chooseHost() (string, error) {
 	if len(all) == 0 {
 		return "", fmt.Errorf("%w: this machine has no address but loopback and link-local ones", ErrNoAddress)
 	}
-	return choose(all, used.Addr()).String(), nil
+	chosen := choose(all, used.Addr(), g.routed == used.Addr())
+	if chosen.rank <= publicToSeed {
+		g.routed = chosen.ip
+	}
+	return chosen.ip.String(), nil
 }
 
-// choose keeps the address in use unless that is gone, or was only the last resort.
-func choose(all []candidate, used netip.Addr) netip.Addr {
+// choose keeps the address in use unless that is gone or was the last resort. It also gives up a guess, which is an
+// address that has never had the route to a seed, when another address has that route.
+func choose(all []candidate, used netip.Addr, wasRouted bool) candidate {
 	best := slices.MinFunc(all, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
-	stays := func(c candidate) bool { return c.ip == used && c.rank <= max(best.rank, publicElsewhere) }
-	if slices.ContainsFunc(all, stays) {
-		return used
+	worst := max(best.rank, publicElsewhere)
+	if best.rank <= publicToSeed && !wasRouted {
+		worst = publicToSeed
 	}
-	return best.ip
+	if i := slices.IndexFunc(all, func(c candidate) bool { return c.ip == used && c.rank <= worst }); i >= 0 {
+		return all[i]
+	}
+	return best
 }
 
 // candidates returns the addresses of this machine at which others may reach it, those of IPv4 first.
@@ -74,21 +86,22 @@ func candidates(seeds []string) (all []candidate, err error) {
 		addrs, _ := i.Addrs() // it may just have been removed
 		isBridge := slices.ContainsFunc(localBridges, func(prefix string) bool { return strings.HasPrefix(i.Name, prefix) })
 		for _, a := range addrs {
-			c := candidate{ip: ipOf(a), rank: privateElsewhere}
+			ip, private, public := ipOf(a), privateElsewhere, publicElsewhere
 			switch {
-			case !c.ip.IsGlobalUnicast() || i.Flags&net.FlagUp == 0:
+			case !ip.IsGlobalUnicast() || i.Flags&net.FlagUp == 0:
 				continue
-			case slices.Contains(toSeed, c.ip):
-				c.rank = privateToSeed
-			case slices.Contains(byDefault, c.ip):
-				c.rank = privateByDefault
+			case slices.Contains(toSeed, ip):
+				private, public = privateToSeed, publicToSeed
+			case slices.Contains(byDefault, ip):
+				private, public = privateByDefault, publicByDefault
 			case isBridge:
-				c.rank = onLocalBridge
+				private, public = onLocalBridge, onLocalBridge
 			}
-			if c.rank != onLocalBridge && !c.ip.IsPrivate() && !carrierGrade.Contains(c.ip) {
-				c.rank += publicToSeed
+			if ip.IsPrivate() || carrierGrade.Contains(ip) {
+				all = append(all, candidate{ip, private})
+			} else {
+				all = append(all, candidate{ip, public})
 			}
-			all = append(all, c)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.ip.BitLen(), b.ip.BitLen()) })

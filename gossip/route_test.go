@@ -15,11 +15,13 @@ func TestANodeKeepsTheAddressThatItHasChosen(t *testing.T) {
 	}{
 		"at first":        {[]candidate{{docker, onLocalBridge}, {lan, publicElsewhere}}, netip.Addr{}, lan},
 		"a new route":     {[]candidate{{vpn, privateByDefault}, {lan, privateElsewhere}}, lan, lan},
+		"a guess":         {[]candidate{{vpn, privateByDefault}, {lan, publicToSeed}}, vpn, lan},
+		"a VPN":           {[]candidate{{vpn, privateToSeed}, {lan, privateElsewhere}}, lan, lan},
 		"it is gone":      {[]candidate{{docker, onLocalBridge}, {vpn, privateByDefault}}, lan, vpn},
 		"the last resort": {[]candidate{{docker, onLocalBridge}, {lan, privateByDefault}}, docker, lan},
 		"no better one":   {[]candidate{{vpn, onLocalBridge}, {docker, onLocalBridge}}, docker, docker},
 	} {
-		if got := choose(c.all, c.used); got != c.want {
+		if got := choose(c.all, c.used, name == "a VPN").ip; got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -122,6 +123,9 @@ func (g *Gossip) resolveSeed(s *seed) (moved bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s.asking = false
+	if g.isOwnName(s.addr, resolved) {
+		resolved = []string{g.addr}
+	}
 	switch {
 	case g.ctx.Err() != nil:
 	case err != nil:
@@ -134,6 +138,16 @@ func (g *Gossip) resolveSeed(s *seed) (moved bool) {
 		g.changed()
 	}
 	return moved
+}
+
+// isOwnName reports whether an entry has the machine's own name, which only here stands for loopback, and this node's
+// port. g.mu is held.
+func (g *Gossip) isOwnName(entry string, resolved []string) bool {
+	host, port, _ := net.SplitHostPort(entry)
+	_, bound, _ := net.SplitHostPort(g.config.Bind)
+	isRemote := func(addr string) bool { return !isLoopback(addr) }
+	return g.list != nil && isRemote(g.addr) && g.bindIP.IsUnspecified() && port == bound &&
+		hasName(entry) && !strings.Contains(host, "localhost") && resolved != nil && !slices.ContainsFunc(resolved, isRemote)
 }
 
 // tried records the result of an attempt to join an address.

@@ -62,8 +62,9 @@ type Config struct {
 	// over. A call takes one hop less if the group's leader is among them.
 	//
 	// If machines are replaced, give DNS names or a load balancer. A name is resolved for each new connection, and may
-	// stand for several nodes. While DNS is slow or down, the client uses the last answer. While the node behind an
-	// address is not ready, the client keeps looking there for one that is.
+	// stand for several nodes. While DNS is slow or down, the client uses the last answer. If DNS says that a name
+	// does not exist, it does so only with FleetName or Direct. While the node behind an address is not ready, the client
+	// keeps looking there for one that is.
 	Addresses []string
 	// FleetName is the name that the fleet must have, see fleet.Config.FleetName. Set it wherever an address could come to
 	// lead to another fleet. The client sends no calls to a node of a fleet with another name or with none, nor to a node
@@ -158,7 +159,7 @@ func New(c Config) (*Client, error) {
 		return nil, fmt.Errorf("client: Config.MaxLearnedNodes is %d: give a positive number, or 0 for the default",
 			c.MaxLearnedNodes)
 	}
-	names := &hostdial.Dialer{Spread: true}
+	names := &hostdial.Dialer{Spread: true, Verified: c.FleetName != "" || c.Direct}
 	if c.Dial == nil {
 		c.Dial = names.DialContext
 	}

@@ -42,6 +42,8 @@ func stateOf(l links.Link) string {
 		return view.LinkBroken
 	case mute:
 		return view.LinkSilent
+	case l.Flaps:
+		return view.LinkLossy
 	case l.Avoided:
 		return view.LinkRecovering
 	}

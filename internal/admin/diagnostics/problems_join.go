@@ -1,12 +1,22 @@
 package diagnostics
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
 )
+
+// suspectsDNS reports whether the names of the join list may be right although they lead nowhere now.
+func (in *Inspector) suspectsDNS() bool {
+	return in.Peers.Gossip.AddrError() != nil || slices.ContainsFunc(in.Peers.Gossip.Seeds(), func(s gossip.Seed) bool {
+		dns, failed := errors.AsType[*net.DNSError](s.Err)
+		return failed && !dns.IsNotFound
+	})
+}
 
 // joinProblems describes settings of this node that do no harm now, but with which a new node would not join the fleet.
 func (in *Inspector) joinProblems() (out []view.Problem) {
@@ -14,7 +24,7 @@ func (in *Inspector) joinProblems() (out []view.Problem) {
 	if self.Fleet == 0 {
 		return nil
 	}
-	if in.Bootstrap.JoinListOutdated() {
+	if in.Bootstrap.JoinListOutdated() && !in.suspectsDNS() {
 		out = append(out, view.Problem{
 			Kind: "join_list_outdated", Thing: in.name(),
 			Reason: fmt.Sprintf("its join list (%s) leads to no node of this fleet, "+

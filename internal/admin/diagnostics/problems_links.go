@@ -49,10 +49,10 @@ func linkProblem(zones pair[string], links []pair[ident.NodeID], faulty faultyLi
 	which := first(named, maxLinksNamed)
 	if sum.State == view.LinkLossy {
 		p.Kind, p.Reason = "link_lossy", "the network loses or delays packets between nodes "+which
-		p.Remedy = "check the network between these nodes for congestion and faulty equipment"
+		p.Remedy = "check the network between these nodes for congestion, faulty equipment and a wrong MTU"
 	} else {
 		p.Kind, p.Reason = "link_broken", "the network is broken between nodes "+which
-		p.Remedy = "check the routes and firewalls between these nodes, in both directions"
+		p.Remedy = "check the routes and firewalls between these nodes, in both directions, and that large packets pass (MTU)"
 		if sum.Err != "" {
 			p.Reason += " (" + sum.Err + ")"
 		}

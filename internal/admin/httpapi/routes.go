@@ -194,6 +194,9 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		if err := s.checkFleet(expected); err != nil {
 			return err
 		}
+	} else if r.URL.Path == "/readyz" && s.node.Opening() == nil && s.checkFleet(expected) != nil {
+		// A caller with several addresses then tries the next. Without a token, it does not learn the name.
+		return newError(KindRefused, "", "this node is not in the expected fleet").withStatus(http.StatusPreconditionFailed)
 	}
 	if p.methods == nil {
 		return newError(KindNotFound, "the paths begin with /v1/; health is at /livez and /readyz. A proxy must remove its prefix, and leave %2F in names as it is", fmt.Sprintf("there is no path %s here", r.URL.Path))

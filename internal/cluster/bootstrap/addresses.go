@@ -20,10 +20,10 @@ import (
 // AddressesKey is the key under which these addresses are stored, one per line.
 const AddressesKey = "gossip-peers"
 
-// ownAddressKey is the key of this node's last gossip address. Only a node that advertises a name stores it.
+// ownAddressKey is the key of this node's last gossip address. It is stored only with FindsAddress.
 const ownAddressKey = "gossip-self"
 
-// LastAddress returns the address that the node's name had in an earlier process, or "".
+// LastAddress returns the address that the node had in an earlier process, or "".
 func (b *Bootstrap) LastAddress() string {
 	stored, _ := b.Store.Get(ownAddressKey) // without it, the node waits for DNS
 	return string(stored)
@@ -31,7 +31,7 @@ func (b *Bootstrap) LastAddress() string {
 
 // storeOwnAddress lets the node restart while DNS is down. It returns what is stored afterward.
 func (b *Bootstrap) storeOwnAddress(stored string) string {
-	if !b.AdvertisesName {
+	if !b.FindsAddress {
 		return stored
 	}
 	addr := b.Peers.Gossip.Addr()

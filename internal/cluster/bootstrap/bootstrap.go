@@ -56,31 +56,31 @@ type Bootstrap struct {
 	Labels    map[string]string
 	Join      []string
 	FleetName string
-	// AdvertisesName says that the node's gossip address comes from DNS.
-	AdvertisesName bool
-	Founders       int    // see deprecated.go
-	GossipAddr     string // where gossip was told to listen
-	Local          bool
-	Folder         string // for messages
-	Restored       string // Config.Restored; empty if it was applied to this folder before
-	Rand           func(n int) int
-	NewID          func() uint64
-	Log            *slog.Logger
-	Exec           *scheduler.Scope
-	Store          store.Store
-	Wal            *wal.Log
-	Wire           rpc.Wire
-	Lifecycle      *engine.Lifecycle
-	Snapshots      *engine.Snapshots
-	Directory      *engine.Directory
-	Versions       *engine.Versions
-	Client         *rpc.Client
-	Peers          *peers.Peers
-	Catalog        *catalog.Local
-	Router         *router.Router
-	Events         *events.Log
-	Feed           *feed.Feed
-	Holders        int // how many nodes hold the table
+	// FindsAddress says that the node's gossip address comes from DNS or from the machine's routes.
+	FindsAddress bool
+	Founders     int    // see deprecated.go
+	GossipAddr   string // where gossip was told to listen
+	Local        bool
+	Folder       string // for messages
+	Restored     string // Config.Restored; empty if it was applied to this folder before
+	Rand         func(n int) int
+	NewID        func() uint64
+	Log          *slog.Logger
+	Exec         *scheduler.Scope
+	Store        store.Store
+	Wal          *wal.Log
+	Wire         rpc.Wire
+	Lifecycle    *engine.Lifecycle
+	Snapshots    *engine.Snapshots
+	Directory    *engine.Directory
+	Versions     *engine.Versions
+	Client       *rpc.Client
+	Peers        *peers.Peers
+	Catalog      *catalog.Local
+	Router       *router.Router
+	Events       *events.Log
+	Feed         *feed.Feed
+	Holders      int // how many nodes hold the table
 	// Advertise tells others this node's addresses, after they changed.
 	Advertise func() error
 	// ExplainUnreached adds to an error why other nodes cannot be connected to.

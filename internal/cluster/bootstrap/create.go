@@ -185,7 +185,8 @@ func (l *ListedNodes) Remedy(own ident.NodeID) string {
 	case len(l.abstain) > 0 && len(l.Fresh) < l.Majority():
 		return "to create a fleet, start the listed nodes with the same --fleet and without --join-only"
 	case !l.Has(own):
-		return "start the listed nodes; if this one should create the fleet with them, add " + l.addr + " to --join on all of them"
+		return "start the listed nodes; if this one should create the fleet with them, add " + l.addr +
+			" to --join on all of them, or set --advertise-gossip if they reach it at another address"
 	case len(l.Fresh) >= l.Majority():
 		return "ask again in a few seconds"
 	}

@@ -31,12 +31,16 @@ func Reachable(bound, gossipAddr string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// HasName reports whether a host, or host:port, needs DNS.
-func HasName(addr string) bool {
-	if host, _, err := net.SplitHostPort(addr); err == nil {
-		addr = host
+// FindsAddress reports whether a node has to look its gossip address up, in DNS or in the machine's routes.
+func FindsAddress(bind, advertise string) bool {
+	if advertise == "" {
+		host, _, err := net.SplitHostPort(bind)
+		return err == nil && IsUnspecified(host)
 	}
-	return addr != "" && net.ParseIP(addr) == nil
+	if host, _, err := net.SplitHostPort(advertise); err == nil {
+		advertise = host
+	}
+	return net.ParseIP(advertise) == nil
 }
 
 // Advertised returns the address that other nodes should use if the configuration sets one. Port 0 stands for the bound

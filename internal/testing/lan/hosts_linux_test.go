@@ -96,14 +96,19 @@ func reports(s view.Status, kind string) bool {
 
 func TestAFleetStartsWhileTheFirstNameServerIsSilent(t *testing.T) {
 	inLAN(t, func(l *lan) {
-		hosts := l.addHosts(2, true)
+		hosts := l.addHosts(3, true)
 		hosts[0].start()
 		l.awaitReady(hosts[0])
 		l.dns.behave(silent, answers)
 		hosts[1].start(append(hosts[1].byName(), "--join", "n0.test:7946", "--join-only")...)
-		l.await("the second node is active", func() bool {
-			nodes := hosts[0].status().Nodes
-			return len(nodes) == 2 && nodes[0].State == "active" && nodes[1].State == "active"
+		// Until it knows where the fleet is, the third node takes the address of its default route.
+		hosts[2].configure("ip link add nat type bridge; ip addr add 10.0.2.15/24 dev nat; ip link set nat up")
+		hosts[2].configure("ip route add default dev nat")
+		hosts[2].start("--join", "n0.test:7946", "--join-only")
+		l.await("all nodes are active at their addresses", func() bool {
+			s := hosts[0].status()
+			isWrong := func(n view.Node) bool { return n.State != "active" || !strings.HasPrefix(n.Addr, "10.9.0.") }
+			return len(s.Nodes) == 3 && !slices.ContainsFunc(s.Nodes, isWrong)
 		})
 	})
 }

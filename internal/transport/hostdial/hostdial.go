@@ -20,7 +20,7 @@ import (
 const (
 	// LookupTimeout limits one lookup. Go's resolver waits 5 s for each name server before it asks the next, and does so
 	// again for each search domain.
-	LookupTimeout = 30 * time.Second
+	LookupTimeout = time.Minute
 	// patience is how long a dial waits for a lookup if it has other addresses to try.
 	patience = 250 * time.Millisecond
 	// stagger is how long a dial waits for one address before it also tries the next (RFC 8305, section 5).
@@ -39,6 +39,9 @@ type Dialer struct {
 	Hint func(address string) string
 	// Spread tries the addresses of a name in random order, and not in that of the resolver.
 	Spread bool
+	// Verified says that the caller checks whom it has reached. The Dialer then keeps the addresses of a name that DNS no
+	// longer knows, which can be an outage too. Otherwise it forgets them, because they may go to strangers.
+	Verified bool
 
 	mu      sync.Mutex
 	names   map[string]*name
@@ -181,7 +184,7 @@ func (d *Dialer) run(ctx context.Context, host string, n *name, l *lookup) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n.running, n.err, n.slow = nil, err, !answered || time.Since(l.began) > patience
-	if answered { // the addresses of a name that was removed may go to strangers
+	if err == nil || (answered && !d.Verified) {
 		n.ips = ips
 	}
 }

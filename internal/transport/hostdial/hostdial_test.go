@@ -126,6 +126,16 @@ func TestOnlyAnAnswerRemovesAName(t *testing.T) {
 	})
 }
 
+func TestACallerThatVerifiesKeepsARemovedName(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.Verified = true
+		w.answer(0, nil, "old")
+		w.expect(t, "old", 0)
+		w.answer(0, &net.DNSError{Err: "no such host", IsNotFound: true})
+		w.expect(t, "old", 0)
+	})
+}
+
 func TestAHintCountsOnlyWithoutACurrentAnswer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.Hint = func(string) string { return "hinted" }

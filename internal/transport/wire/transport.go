@@ -85,7 +85,7 @@ func New(cfg Config) (*Transport, error) {
 		inbound: make(map[inboundKey]net.Conn),
 		shaking: make(chan struct{}, maxHandshakes),
 	}
-	t.names.Hint = cfg.HeardAt
+	t.names.Hint, t.names.Verified = cfg.HeardAt, true
 	t.names.DialIP = func(ctx context.Context, _, addr string) (net.Conn, error) { return dialTCP(ctx, addr) }
 	if cfg.Dial == nil {
 		t.cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return t.names.DialContext(ctx, "tcp", addr) }

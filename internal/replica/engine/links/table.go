@@ -41,6 +41,7 @@ type peer struct {
 	busyAt   int64 // when its process was last late
 	silent   bool
 	badSince int64 // 0 while the link is good
+	flaps    bool  // its last break began soon after the one before, while it was avoided
 	badAt    int64 // when it was last bad
 	mutualAt int64 // when both ends last heard each other
 	trips    roundTrips
@@ -163,7 +164,7 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 		if !t.isBad(p) {
 			p.badSince = 0
 		} else if p.badSince == 0 {
-			p.badSince = now
+			p.badSince, p.flaps = now, p.avoided && now-p.badAt < int64(steadyAfter)
 		}
 	}
 	relays := t.relays(all)
@@ -186,6 +187,7 @@ func (t *Table) Check(now int64, all, down []ident.NodeID) {
 			p.badAt, v.links[i].BadFor = now, time.Duration(now-p.badSince)
 		}
 		v.links[i].Steady = now-p.badAt >= int64(steadyAfter)
+		v.links[i].Flaps = p.flaps && p.avoided && !v.links[i].Steady
 		relayed := bad || p.avoided || p.wary > 0
 		if relayed {
 			v.links[i].Relay = t.nearest(relays[node], node)

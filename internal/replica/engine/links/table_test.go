@@ -225,6 +225,21 @@ func TestALinkThatFlapsIsAvoidedAlmostAllTheTime(t *testing.T) {
 	}
 }
 
+func TestALinkFlapsOnlyWhileItKeepsBreaking(t *testing.T) {
+	n := newNetwork()
+	n.run(time.Minute, whole)
+	for _, step := range []struct {
+		broken, whole time.Duration
+		flaps         bool
+	}{{7 * time.Second, 5 * time.Second, false}, {3 * time.Second, 5 * time.Second, true}, {0, steadyAfter, false}} {
+		n.run(step.broken, without(1, 3))
+		n.run(step.whole, whole)
+		if l := n.link(1, 3); l.Flaps != step.flaps {
+			t.Errorf("after %+v: %+v", step, l)
+		}
+	}
+}
+
 func TestLateHeartbeatsMakeALinkLossy(t *testing.T) {
 	n := newNetwork()
 	n.run(30*time.Second, func(from, to ident.NodeID) time.Duration {

@@ -20,6 +20,8 @@ type Link struct {
 	Steady    bool          // none of them has been true for a while
 	// Avoided says that the link has been broken lately for some seconds, so leaders keep away from its ends.
 	Avoided bool
+	// Flaps says that it keeps breaking, as when only small packets pass and each new connection works for a moment.
+	Flaps bool
 	// Relay is the node that calls go through, or 0 if they go directly.
 	Relay ident.NodeID
 }

@@ -44,6 +44,9 @@ func TestCallersThatExpectAFleetCallNoOther(t *testing.T) {
 		admin, err := httpapi.NewClient(n.AdminAddr(), httpapi.ClientOptions{FleetName: c.name})
 		testbed.NoErrors(t, err)
 		defer admin.Close()
+		if err := admin.Ready(t.Context()); (err == nil) != (c.refusal == "") {
+			t.Errorf("readiness for the fleet %s: %v", c.name, err)
+		}
 		if c.refusal == "" {
 			testbed.Eventually(t, "the client is served", func() bool {
 				_, err := remote.Query(t.Context(), "missing", nil)
