@@ -61,7 +61,8 @@ func NewClient(addr string, o ClientOptions) (*Client, error) {
 		return nil, newError(KindInvalid, "give host:port, such as "+DefaultAddr, err.Error())
 	}
 	if strings.ContainsFunc(o.FleetName, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return nil, newError(KindInvalid, "give the name that the nodes have", fmt.Sprintf("no fleet is named %q", o.FleetName))
+		return nil, newError(KindInvalid, "give the name that the nodes have",
+			fmt.Sprintf("no fleet is named %q", o.FleetName))
 	}
 	if o.DialTimeout <= 0 {
 		o.DialTimeout = 5 * time.Second

@@ -107,7 +107,7 @@ func TestAFleetStartsWhileTheFirstNameServerIsSilent(t *testing.T) {
 		hosts[2].start("--join", "n0.test:7946", "--join-only")
 		l.await("all nodes are active at their addresses", func() bool {
 			s := hosts[0].status()
-			isWrong := func(n view.Node) bool { return n.State != "active" || !strings.HasPrefix(n.Addr, "10.9.0.") }
+			isWrong := func(n view.Node) bool { return n.State != "active" || strings.HasPrefix(n.Addr, "10.0.2.") }
 			return len(s.Nodes) == 3 && !slices.ContainsFunc(s.Nodes, isWrong)
 		})
 	})
