@@ -133,7 +133,8 @@ func (g *Gossip) settle() error {
 // isLocalAlias reports whether the advertised name has resolved to loopback although other nodes are on other machines.
 // Debian gives each machine's own name the address 127.0.1.1.
 func (g *Gossip) isLocalAlias(ip string) bool {
-	if !net.ParseIP(ip).IsLoopback() || !g.config.movable(g.bindIP) {
+	isMeant := !g.config.movable(g.bindIP) || strings.Contains(g.config.Advertise, "localhost")
+	if isMeant || !net.ParseIP(ip).IsLoopback() {
 		return false
 	}
 	g.mu.Lock()

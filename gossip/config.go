@@ -19,7 +19,8 @@ type Config struct {
 	// Bind is the host:port to listen on, with UDP and TCP. Port 0 lets the system
 	// choose. An empty host, 0.0.0.0 or :: listens on all addresses. Without Advertise, the node then
 	// advertises the address from which the kernel would reach Join, or else a private one, preferably that of
-	// the default route. It keeps its choice for as long as the machine has that address.
+	// the default route. It keeps its choice for as long as the machine has that address,
+	// and chooses again at the next start.
 	Bind string
 
 	// Advertise is the host or host:port at which other nodes reach this node. The

@@ -63,13 +63,13 @@ type Config struct {
 	//
 	// If machines are replaced, give DNS names or a load balancer. A name is resolved for each new connection, and may
 	// stand for several nodes. While DNS is slow or down, the client uses the last answer. If DNS says that a name
-	// does not exist, it does so only with FleetName or Direct. While the node behind an address is not ready, the client
+	// does not exist, it does so only with FleetName or TLS. While the node behind an address is not ready, the client
 	// keeps looking there for one that is.
 	Addresses []string
 	// FleetName is the name that the fleet must have, see fleet.Config.FleetName. Set it wherever an address could come to
 	// lead to another fleet. The client sends no calls to a node of a fleet with another name or with none, nor to a node
 	// that is too old to check the name. If there are only such nodes, calls fail with [ErrUnreachable].
-	// Default: any fleet.
+	// A node gets the token before it checks the name, so only TLS keeps that from strangers. Default: any fleet.
 	FleetName string
 	// Zone is the zone in which this process runs. The client then sends its calls to nodes of that zone while one of them is ready, and no longer
 	// to the leader. So the fleet sees where the calls come from, see [group.Definition.LeadNearCallers], and a nearby replica answers queries with
@@ -159,7 +159,7 @@ func New(c Config) (*Client, error) {
 		return nil, fmt.Errorf("client: Config.MaxLearnedNodes is %d: give a positive number, or 0 for the default",
 			c.MaxLearnedNodes)
 	}
-	names := &hostdial.Dialer{Spread: true, Verified: c.FleetName != "" || c.Direct}
+	names := &hostdial.Dialer{Spread: true, Verified: c.FleetName != "" || c.TLS != nil}
 	if c.Dial == nil {
 		c.Dial = names.DialContext
 	}

@@ -111,7 +111,18 @@ func (b *Bootstrap) listensFor() time.Duration {
 	if slices.ContainsFunc(b.Join, canMove) && !b.skipsDNSWait.Load() {
 		listen += listenForDNS
 	}
-	return b.Peers.Started.Add(listen).Sub(b.Exec.Now())
+	return b.reachableSince().Add(listen).Sub(b.Exec.Now())
+}
+
+// reachableSince returns when gossip began at its present address. No fleet could find this node before that.
+func (b *Bootstrap) reachableSince() time.Time {
+	if !b.FindsAddress {
+		return b.Peers.Started
+	}
+	if self, gossips := b.Peers.Gossip.Member(b.ID); gossips {
+		return self.Since
+	}
+	return b.Exec.Now()
 }
 
 // canMove reports whether a join address has a name that can be pointed at another machine.

@@ -152,3 +152,18 @@ func TestANameWithBothFamiliesLeadsIntoTheFleet(t *testing.T) {
 		l.await("the shared address is reported", func() bool { return reports(hosts[0].status(), "address_shared") })
 	})
 }
+
+// A fleet that misses a node at this address would have had no chance to find it.
+func TestANodeCreatesNoFleetBeforeItHasAnAddress(t *testing.T) {
+	inLAN(t, func(l *lan) {
+		h := l.addHosts(1, true)[0]
+		l.dns.behave(fails, fails)
+		h.start(append(h.byName(), "--local")...)
+		time.Sleep(4 * time.Second) // twice as long as it listens
+		if log, _ := os.ReadFile(h.logPath()); strings.Contains(string(log), "created a fleet") {
+			l.Error("the node has created a fleet")
+		}
+		l.dns.behave(answers, answers)
+		l.awaitReady(h)
+	})
+}

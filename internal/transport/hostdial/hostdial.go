@@ -21,8 +21,9 @@ const (
 	// LookupTimeout limits one lookup. Go's resolver waits 5 s for each name server before it asks the next, and does so
 	// again for each search domain.
 	LookupTimeout = time.Minute
-	// patience is how long a dial waits for a lookup if it has other addresses to try.
-	patience = 250 * time.Millisecond
+	// A dial that has other addresses to try waits this long for a lookup. Those addresses may be weeks old, so it is
+	// more patient if nobody verifies whom they lead to.
+	verifiedPatience, unverifiedPatience = 250 * time.Millisecond, 2 * time.Second
 	// stagger is how long a dial waits for one address before it also tries the next (RFC 8305, section 5).
 	stagger = 250 * time.Millisecond
 	// maxNames limits the names that a Dialer remembers.
@@ -52,7 +53,7 @@ type Dialer struct {
 type name struct {
 	ips     []string // of the last answer
 	err     error    // of the last lookup
-	slow    bool     // the last lookup took longer than patience, or has failed
+	slow    bool     // the last lookup took longer than a dial waits, or has failed
 	running *lookup  // or nil
 }
 
@@ -98,7 +99,7 @@ func (d *Dialer) resolve(ctx context.Context, host, address string) (ips []strin
 	l := before.running
 	var impatient <-chan time.Time
 	if len(d.withHint(before.ips, address)) > 0 {
-		wait := patience - time.Since(l.began)
+		wait := d.patience() - time.Since(l.began)
 		if before.slow {
 			wait = 0
 		}
@@ -119,6 +120,13 @@ func (d *Dialer) resolve(ctx context.Context, host, address string) (ips []strin
 		ips = d.withHint(ips, address)
 	}
 	return ips, outdated
+}
+
+func (d *Dialer) patience() time.Duration {
+	if d.Verified {
+		return verifiedPatience
+	}
+	return unverifiedPatience
 }
 
 func (d *Dialer) withHint(ips []string, address string) []string {
@@ -183,7 +191,7 @@ func (d *Dialer) run(ctx context.Context, host string, n *name, l *lookup) {
 	answered := err == nil || (isDNS && dns.IsNotFound)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	n.running, n.err, n.slow = nil, err, !answered || time.Since(l.began) > patience
+	n.running, n.err, n.slow = nil, err, !answered || time.Since(l.began) > d.patience()
 	if err == nil || (answered && !d.Verified) {
 		n.ips = ips
 	}

@@ -88,10 +88,10 @@ func TestHazard497_AnOutageOfDNSDelaysOnlyOneDial(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.answer(0, nil, "first")
 		w.expect(t, "first", 0)
-		w.answer(time.Millisecond, nil, "second")
-		w.expect(t, "second", time.Millisecond)
+		w.answer(time.Second, nil, "second")
+		w.expect(t, "second", time.Second)
 		w.answer(time.Hour, nil)
-		w.expect(t, "second", patience)
+		w.expect(t, "second", w.patience())
 		for range 10 {
 			w.expect(t, "second", 0)
 			time.Sleep(LookupTimeout / 3)
@@ -142,7 +142,7 @@ func TestAHintCountsOnlyWithoutACurrentAnswer(t *testing.T) {
 		w.answer(0, nil, "stopped")
 		w.expect(t, errRefused.Error(), 0)
 		w.answer(time.Hour, nil)
-		w.expect(t, "hinted", patience)
+		w.expect(t, "hinted", w.patience())
 	})
 }
 

@@ -75,6 +75,17 @@ func TestCallersThatExpectAFleetCallNoOther(t *testing.T) {
 		}
 	}})
 	defer old.Close()
+	streams := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", callstream.ContentType)
+	}))
+	defer streams.Close()
+	remote, err := client.New(client.Config{Addresses: []string{streams.URL}, FleetName: "shop", CallTimeout: time.Second})
+	testbed.NoErrors(t, err)
+	defer remote.Close()
+	testbed.Eventually(t, "the client refuses an older node", func() bool {
+		_, err := remote.Command(t.Context(), "g", nil)
+		return errors.Is(err, client.ErrUnreachable) && strings.Contains(err.Error(), "too old to check")
+	})
 	admin, err := httpapi.NewClient(old.URL, httpapi.ClientOptions{FleetName: "shop"})
 	testbed.NoErrors(t, err)
 	defer admin.Close()
