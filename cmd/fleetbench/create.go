@@ -155,7 +155,9 @@ func (c *child) AddVisitors(groups int, added *int) (err error) {
 // Create sends the first command of groups, and returns its latencies.
 func (c *child) Create(o CreateArgs, latencies *[]int64) (err error) {
 	*latencies, err = o.callEach(func(i int) error {
-		_, err := visitCommand.Call(c.ctx, c.node, visitorsName(i))
+		ctx, cancel := context.WithTimeout(c.ctx, 2*time.Minute) // one stall must not end a long run
+		defer cancel()
+		_, err := visitCommand.Call(ctx, c.node, visitorsName(i))
 		return err
 	})
 	return err
