@@ -15,6 +15,7 @@ const variablePrefix = "FLEET_"
 // otherVariables belong to no setting, but fleetd or fleetctl reads them. The two programs often share an environment.
 var otherVariables = []string{
 	"FLEET_CONFIG", "FLEET_S3_INSTANCE_CREDENTIALS", "FLEET_ADDR", "FLEET_CA", "FLEET_TOKEN", "FLEET_TOKEN_FILE",
+	"FLEET_EXPECT_FLEET",
 }
 
 // Kubernetes adds variables for each service of a namespace. They begin with FLEET_ if the service is named fleet or fleet-something.
