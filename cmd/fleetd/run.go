@@ -74,12 +74,17 @@ func whyNotActive(ctx context.Context, node *fleet.Node) string {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	s, _ := node.Status(ctx)
-	return joinProblem(s.Problems)
+	return joinProblem(s.Node, s.Problems)
 }
 
-func joinProblem(problems []view.Problem) string {
+func joinProblem(name string, problems []view.Problem) string {
 	for _, p := range problems {
 		if p.Kind == "not_joined" || p.Kind == "catalog_no_leader" {
+			return p.Reason + ": " + p.Remedy
+		}
+	}
+	for _, p := range problems {
+		if p.Kind == "node_joining" && p.Thing == name {
 			return p.Reason + ": " + p.Remedy
 		}
 	}

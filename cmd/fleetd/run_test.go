@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/testing/offline"
 )
 
 // logged collects a log. Tests can wait until it contains a text.
@@ -108,7 +109,14 @@ func TestANodeThatIsNotActiveSaysWhy(t *testing.T) {
 		t.Error(why)
 	}
 	others := []view.Problem{{Kind: "node_unreachable", Reason: "gone"}, {Kind: "catalog_no_leader", Reason: "b is not heard", Remedy: "bring it back"}}
-	if why := joinProblem(others); why != "b is not heard: bring it back" {
+	if why := joinProblem("a", others); why != "b is not heard: bring it back" {
+		t.Error(why)
+	}
+	joining := []view.Problem{
+		{Kind: "node_joining", Thing: "b", Reason: "it is slow", Remedy: "wait"},
+		{Kind: "node_joining", Thing: "a", Reason: "it cannot be reached", Remedy: "open the port"},
+	}
+	if why := joinProblem("a", joining); why != "it cannot be reached: open the port" {
 		t.Error(why)
 	}
 }
@@ -127,12 +135,11 @@ func TestFailuresToStartNameTheThingAndTheRemedy(t *testing.T) {
 		change func(*settings)
 		want   []string
 	}{
-		"busy listen port":      {func(s *settings) { s.InMemory, s.Listen = true, busy.Addr().String() }, []string{"--listen", busy.Addr().String(), "free port"}},
-		"busy admin port":       {func(s *settings) { s.InMemory, s.Admin = true, busy.Addr().String() }, []string{"--admin", busy.Addr().String(), "another address"}},
-		"busy gossip port":      {func(s *settings) { s.InMemory, s.Gossip = true, busy.Addr().String() }, []string{"gossip", busy.Addr().String()}},
-		"no address for others": {func(s *settings) { s.InMemory, s.Gossip, s.Insecure = true, "[::]:0", true }, []string{"--gossip", "set --advertise-gossip"}},
-		"foreign folder":        {func(s *settings) { s.Data = foreign }, []string{foreign, "letter.txt", "empty folder"}},
-		"file for folder":       {func(s *settings) { s.Data = filepath.Join(foreign, "letter.txt") }, []string{"letter.txt"}},
+		"busy listen port": {func(s *settings) { s.InMemory, s.Listen = true, busy.Addr().String() }, []string{"--listen", busy.Addr().String(), "free port"}},
+		"busy admin port":  {func(s *settings) { s.InMemory, s.Admin = true, busy.Addr().String() }, []string{"--admin", busy.Addr().String(), "another address"}},
+		"busy gossip port": {func(s *settings) { s.InMemory, s.Gossip = true, busy.Addr().String() }, []string{"gossip", busy.Addr().String()}},
+		"foreign folder":   {func(s *settings) { s.Data = foreign }, []string{foreign, "letter.txt", "empty folder"}},
+		"file for folder":  {func(s *settings) { s.Data = filepath.Join(foreign, "letter.txt") }, []string{"letter.txt"}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -148,6 +155,23 @@ func TestFailuresToStartNameTheThingAndTheRemedy(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestANodeWithOnlyLoopbackAsksForAnAddressToAdvertise(t *testing.T) {
+	if !offline.Isolated(t) {
+		return
+	}
+	s := local("unlucky")
+	s.InMemory, s.Gossip, s.Insecure = true, "[::]:0", true
+	err := run(s, newLogger(newLogged(), s.LogLevel, "json"), make(chan os.Signal), reloads{})
+	if err == nil {
+		t.Fatal("it started")
+	}
+	for _, want := range []string{"--gossip", "set --advertise-gossip"} {
+		if !strings.Contains(oneLine(err), want) {
+			t.Errorf("%q does not say %q", oneLine(err), want)
+		}
 	}
 }
 

@@ -180,6 +180,8 @@ func (in *Inspector) joiningProblem(id ident.NodeID, name string) view.Problem {
 	p := view.Problem{Kind: "node_joining", Thing: name, Reason: "it registered but does not become active", Remedy: "see the log of node " + name}
 	if why := in.unconnected(id); why != nil {
 		p.Reason += ": " + firstLine(why.Error())
+		p.Remedy = "check that the nodes reach each other's advertised addresses in both directions, " +
+			"and that no firewall or wrong MTU is in the way"
 	}
 	return p
 }

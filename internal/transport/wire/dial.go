@@ -56,6 +56,9 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 	if err == nil && class == Calls && !oneOff && t.cfg.Retired.Digest() != retired {
 		err = errRetiredMeanwhile
 	}
+	if err == nil && class == Consensus {
+		err = t.probePath(unlimited, conn)
+	}
 	if err != nil {
 		conn.Close()
 		return nil, welcome{}, naming(addr, err)
@@ -187,6 +190,7 @@ func (t *Transport) answer(conn net.Conn) (hello, error) {
 func (t *Transport) clientTLS(addr string) *tls.Config {
 	c := t.cfg.TLS().Clone()
 	c.MinVersion = cmp.Or(c.MinVersion, tls.VersionTLS13)
+	c.DynamicRecordSizingDisabled = true // a small first record would pass where the rest of the probe does not
 	if c.ServerName == "" {
 		c.ServerName = addr
 		if host, _, err := net.SplitHostPort(addr); err == nil {

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"io"
 	"net"
 	"testing"
 	"time"
@@ -42,6 +43,9 @@ func playPeer(t testing.TB, h Handler, change func(*Config)) (*Transport, <-chan
 				if _, err := far.Write((&proof{}).append(nil)); err != nil {
 					return
 				}
+				if hello.class == Consensus && answerProbe(far) != nil {
+					return
+				}
 				peers <- &rawPeer{t: t, conn: far, frames: newFrameReader(far, 1<<30), hello: hello}
 			}()
 			return near, nil
@@ -52,6 +56,14 @@ func playPeer(t testing.TB, h Handler, change func(*Config)) (*Transport, <-chan
 	})
 	b.set(2, "pipe")
 	return one, peers
+}
+
+func answerProbe(conn net.Conn) error {
+	if _, err := io.ReadFull(conn, make([]byte, len(probe))); err != nil {
+		return err
+	}
+	_, err := conn.Write(appendFrame(nil, kindPong))
+	return err
 }
 
 // peerOf waits for the next connection.
