@@ -342,4 +342,8 @@ var (
 	errUnknownName = fmt.Errorf("%w does not know the name", errDNS)
 	errUnanswered  = &plainError{"DNS has not answered yet", errors.Join(errDNS, &net.DNSError{IsTimeout: true})}
 	errNoAddress   = errors.New("this node has no address yet")
+	errLinkLocal   = errors.New("gossip cannot use link-local IPv6 addresses: use a unique local or a global one")
 )
+
+// needsZone reports whether an address is valid only together with an interface, which memberlist cannot pass on.
+func needsZone(ip net.IP) bool { return ip.To4() == nil && ip.IsLinkLocalUnicast() }

@@ -111,6 +111,9 @@ func (c *Config) bindAddr() (net.IP, int, error) {
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: Bind is %q: %w", ErrInvalidConfig, c.Bind, err)
 	}
+	if needsZone(addr.IP) {
+		return nil, 0, fmt.Errorf("%w: Bind is %q: %w", ErrInvalidConfig, c.Bind, errLinkLocal)
+	}
 	ip := addr.IP
 	if ip == nil {
 		ip = net.IPv4zero

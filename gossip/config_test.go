@@ -17,6 +17,7 @@ func TestConfigNamesTheField(t *testing.T) {
 		{"Meta", func(c *Config) { c.Meta.Node = 0 }},
 		{"Bind", func(c *Config) { c.Bind = "7946" }},
 		{"Bind", func(c *Config) { c.Bind = "" }},
+		{"Bind", func(c *Config) { c.Bind = "[fe80::1%eth0]:7946" }},
 		{"Join[1]", func(c *Config) { c.Join = []string{"a:1", "a"} }},
 		{"Join[0]", func(c *Config) { c.Join = []string{"a:0"} }},
 		{"Join[0]", func(c *Config) { c.Join = []string{":1"} }},

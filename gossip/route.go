@@ -19,7 +19,9 @@ type candidate struct {
 }
 
 const (
-	privateToSeed = iota
+	// listedAsSeed is the address at which the other nodes look for this one.
+	listedAsSeed = iota
+	privateToSeed
 	publicToSeed
 	privateByDefault
 	privateElsewhere
@@ -40,11 +42,15 @@ var anywhere = []string{"192.0.2.1:9", "[2001:db8::1]:9"}
 // chooseHost returns the address to advertise. life is held.
 func (g *Gossip) chooseHost() (string, error) {
 	g.mu.Lock()
-	var seeds []string
+	var seeds, listed []string
 	for _, s := range g.seeds {
-		seeds = append(seeds, s.resolved...)
+		if !s.isOwnName { // it would confirm any guess
+			seeds = append(seeds, s.resolved...)
+		}
 	}
-	seeds = slices.DeleteFunc(seeds, func(addr string) bool { return addr == g.addr }) // it would confirm any guess
+	if len(g.seeds) > 1 { // a single entry may be a virtual address that this machine holds for now
+		listed = seeds
+	}
 	used, err := netip.ParseAddrPort(g.addr)
 	if err != nil {
 		used, _ = netip.ParseAddrPort(g.config.LastAddr)
@@ -57,6 +63,11 @@ func (g *Gossip) chooseHost() (string, error) {
 	if len(all) == 0 {
 		return "", fmt.Errorf("%w: this machine has no address but loopback and link-local ones", ErrNoAddress)
 	}
+	for i, c := range all {
+		if slices.Contains(listed, netip.AddrPortFrom(c.ip, uint16(g.bindPort)).String()) {
+			all[i].rank = listedAsSeed
+		}
+	}
 	chosen := choose(all, used.Addr(), g.routed == used.Addr())
 	if chosen.rank <= publicToSeed {
 		g.routed = chosen.ip
@@ -65,11 +76,15 @@ func (g *Gossip) chooseHost() (string, error) {
 }
 
 // choose keeps the address in use unless that is gone or was the last resort. It also gives up a guess, which is an
-// address that has never had the route to a seed, when another address has that route.
+// address that has never had the route to a seed, when another address has that route or is a seed itself.
 func choose(all []candidate, used netip.Addr, wasRouted bool) candidate {
 	best := slices.MinFunc(all, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
 	worst := max(best.rank, publicElsewhere)
-	if best.rank <= publicToSeed && !wasRouted {
+	switch {
+	case wasRouted:
+	case best.rank == listedAsSeed:
+		worst = listedAsSeed
+	case best.rank <= publicToSeed:
 		worst = publicToSeed
 	}
 	if i := slices.IndexFunc(all, func(c candidate) bool { return c.ip == used && c.rank <= worst }); i >= 0 {

@@ -17,6 +17,7 @@ func TestANodeKeepsTheAddressThatItHasChosen(t *testing.T) {
 		"a new route":     {[]candidate{{vpn, privateByDefault}, {lan, privateElsewhere}}, lan, lan},
 		"a guess":         {[]candidate{{vpn, privateByDefault}, {lan, publicToSeed}}, vpn, lan},
 		"a VPN":           {[]candidate{{vpn, privateToSeed}, {lan, privateElsewhere}}, lan, lan},
+		"a temporary one": {[]candidate{{vpn, privateToSeed}, {lan, listedAsSeed}}, vpn, lan},
 		"it is gone":      {[]candidate{{docker, onLocalBridge}, {vpn, privateByDefault}}, lan, vpn},
 		"the last resort": {[]candidate{{docker, onLocalBridge}, {lan, privateByDefault}}, docker, lan},
 		"no better one":   {[]candidate{{vpn, onLocalBridge}, {docker, onLocalBridge}}, docker, docker},

@@ -35,6 +35,8 @@ type seed struct {
 	at       time.Time
 	err      error // of the last attempt: the lookup, or joining the node there
 	asking   bool  // a lookup is running
+
+	isOwnName bool // resolved has this node's address in place of loopback
 }
 
 const (
@@ -123,7 +125,10 @@ func (g *Gossip) resolveSeed(s *seed) (moved bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s.asking = false
-	if g.isOwnName(s.addr, resolved) {
+	if err == nil {
+		s.isOwnName = g.isOwnName(s.addr, resolved)
+	}
+	if err == nil && s.isOwnName {
 		resolved = []string{g.addr}
 	}
 	switch {
@@ -236,6 +241,9 @@ func (c *Config) resolveAddr(ctx context.Context, addr string) ([]string, error)
 	ips, err := c.resolve(ctx, host)
 	if err != nil {
 		return nil, err
+	}
+	if !slices.ContainsFunc(ips, func(a net.IPAddr) bool { return !needsZone(a.IP) }) {
+		return nil, errLinkLocal
 	}
 	addrs := make([]string, len(ips))
 	for i, ip := range ips {

@@ -64,6 +64,13 @@ func TestSeedsTellWhoIsThereOrWhyNobodyIs(t *testing.T) {
 	}
 }
 
+func TestALinkLocalSeedIsExplained(t *testing.T) {
+	var c Config
+	if _, err := c.resolveAddr(t.Context(), "[fe80::1%eth0]:7946"); !errors.Is(err, errLinkLocal) {
+		t.Errorf("got %v, want %v", err, errLinkLocal)
+	}
+}
+
 func TestANameOfSeveralNodesIsNoSeedOfOne(t *testing.T) {
 	for resolved, want := range map[string]bool{
 		"": false, "10.0.0.1:1": false, "10.0.0.1:1 [fe80::1]:1": false, "10.0.0.1:1 10.0.0.2:1": true, "[fe80::1]:1 [fe80::2]:1": true,

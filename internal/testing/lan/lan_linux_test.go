@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -224,4 +225,41 @@ func (l *lan) awaitReady(hosts ...*host) {
 			return err == nil
 		})
 	}
+}
+
+func TestHazard499_AWrongMTUIsNamed(t *testing.T) {
+	inLAN(t, func(l *lan) {
+		hosts := l.addHosts(2, true)
+		for _, h := range hosts {
+			h.configure("ip link set eth0 mtu 9000 gso_max_segs 1") // the bridge takes 1,500 bytes
+		}
+		hosts[0].start("--local")
+		l.awaitReady(hosts[0])
+		hosts[1].start("--local", "--join", hosts[0].v4+":7946", "--join-only")
+		l.await("the MTU is named", func() bool {
+			namesIt := func(p view.Problem) bool { return strings.Contains(p.Reason, "MTU") }
+			return slices.ContainsFunc(hosts[0].status().Problems, namesIt)
+		})
+		for _, h := range hosts {
+			h.configure("ip link set eth0 mtu 1500")
+		}
+		l.awaitReady(hosts...)
+	})
+}
+
+// The kernel sends from a machine's first address, or from a temporary one of IPv6.
+func TestANodeAdvertisesItsOwnEntryInTheJoinList(t *testing.T) {
+	inLAN(t, func(l *lan) {
+		hosts := l.addHosts(2, true)
+		for i, h := range hosts {
+			h.configure("ip addr add 10.9.0.20%d/24 dev eth0", i)
+			h.start("--local", "--join", "10.9.0.200:7946,10.9.0.201:7946")
+		}
+		l.awaitReady(hosts...)
+		for _, n := range hosts[0].status().Nodes {
+			if !strings.HasPrefix(n.Addr, "10.9.0.20") {
+				l.Errorf("%s advertises %s", n.Name, n.Addr)
+			}
+		}
+	})
 }
