@@ -124,7 +124,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "fresh-node-does-not-listen", Hazard: 39, File: "internal/cluster/bootstrap/create.go", Level: ByTest,
-		Old: "return b.Peers.Started.Add(listen).Sub(b.Exec.Now())", New: "return b.Peers.Started.Add(0 * listen).Sub(b.Exec.Now())",
+		Old: "b.reachableSince().Add(listen)", New: "b.reachableSince().Add(0 * listen)",
 		Why:      "in the simulator a founder that lost its data is told of the others",
 		CaughtBy: "./internal/testing/integration/nodes -run ^TestAFounderThatLostItsDataJoinsItsFleet$",
 	},
