@@ -27,6 +27,8 @@ var learnPages = part{
 			"go run ./cmd/fleetsim --level space --for 15m", "go run ./cmd/fleetsim --mutants",
 			"go run ./cmd/fleetsim --level platform --for 15m", "go run ./cmd/fleetchaos --platform",
 			"go run ./cmd/fleetsim --level runbooks --for 20m",
+			"go run ./cmd/fleetsim --level fleet --seed 1000000000000 --for 10m",
+			"go run ./cmd/fleetsim --level fleet --seed 2000000000000 --for 10m",
 			"RAFTFLEET_SEED=$RANDOM$RANDOM go test -v -timeout 0 ./cmd/fleetctl -run TestHazard350_ -for 15m",
 			"go test ./internal/testing/mutants -mutants . -timeout 60m", "go test ./internal/testing/explore -complete",
 			"cd internal/testing/differential && go test .",
