@@ -99,6 +99,39 @@ func TestHazard89_ALeaderThatForgotThatItLeadsIsElected(t *testing.T) {
 	})
 }
 
+// A firewall or a wrong MTU can leave a node able to send but not to receive. No call reaches it then.
+func TestHazard499_ALeaderThatHearsNobodyIsReplacedByACall(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, sumType)
+	c.add(g1, "sum", inMemory(), 1, 2, 3)
+	c.command(g1, Proposal{Body: number(5)})
+	leader := c.leader(g1)
+	c.eventually("all members sleep", func() bool {
+		for id := range c.nodes {
+			if info, _ := c.host(id).Directory.Info(g1); !info.Asleep {
+				return false
+			}
+		}
+		return true
+	})
+	c.mu.Lock()
+	for id := range c.nodes {
+		c.cut[[2]ident.NodeID{id, leader}] = id != leader
+	}
+	c.mu.Unlock()
+	c.eventually("another node answers a call", func() bool {
+		for id := range c.nodes {
+			if id == leader {
+				continue
+			}
+			if _, err := c.try(id, g1, Proposal{Body: number(1)}); err == nil {
+				return true
+			}
+		}
+		return false
+	})
+}
+
 // Hazard 89: members without a leader are unloaded like others.
 func TestHazard89_AMemberWithoutALeaderIsUnloaded(t *testing.T) {
 	t.Parallel()

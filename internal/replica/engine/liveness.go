@@ -70,8 +70,8 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 		h.suspect(0, func(m *member) bool { return m.published().Leader == from })
 	}
 	if beat.Unheard && !wasDeaf && h.peers.Of(from).Deaf && h.mayBeHeard() {
-		// A leader that can send and not receive may have lost its quorum. Then it does not wake for its timers, and nobody else would.
-		h.suspect(0, func(m *member) bool { return m.published().Leader == from && m.applier.HasDue() })
+		// A leader that can send and not receive may have lost its quorum. Then neither a call nor a timer wakes it.
+		h.suspect(0, func(m *member) bool { return m.published().Leader == from })
 	}
 }
 
