@@ -13,7 +13,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
-var errDialTimeout = errors.New("no answer to the handshake within 3 s")
+var errDialTimeout = errors.New("no answer to the handshake within 3 s, " +
+	"which suggests a stalled process or a wrong MTU")
 
 // dial connects to an address and completes the handshake, within Config.dialTimeout.
 func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted ident.NodeID, oneOff bool) (net.Conn, welcome, error) {

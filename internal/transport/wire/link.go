@@ -103,6 +103,9 @@ func (l *link) run() {
 				pause = pauses.next()
 			}
 		}
+		if mayHaveStalled := conn != nil || errors.Is(err, errDialTimeout); mayHaveStalled && l.class == Calls {
+			l.t.probeAgain(l.to)
+		}
 		l.pause(pause, addr, known)
 	}
 }

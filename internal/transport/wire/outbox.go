@@ -24,6 +24,7 @@ type outbox struct {
 	beat    []byte // payload of the newest heartbeat
 	hasBeat bool
 	ping    bool
+	probe   bool // see probeAgain
 	pong    bool
 	rest    bool
 	receipt bool // it waits for a heartbeat
@@ -198,8 +199,8 @@ func (o *outbox) sendOwedPong() {
 	}
 }
 
-// hasWork reports whether a message or a heartbeat is queued. The caller holds mu.
-func (o *outbox) hasWork() bool { return o.waiting > 0 || o.hasBeat }
+// hasWork reports whether a message, a heartbeat or a probe is queued. The caller holds mu.
+func (o *outbox) hasWork() bool { return o.waiting > 0 || o.hasBeat || o.probe }
 
 // tick releases the memory of blocks that were not used since the last tick.
 func (o *outbox) tick() {
@@ -260,6 +261,9 @@ func (o *outbox) takeUrgent(dst []byte) []byte {
 	if o.ping {
 		dst, o.ping = appendFrame(dst, kindPing), false
 	}
+	if o.probe {
+		dst, o.probe = append(dst, probe...), false
+	}
 	return dst
 }
 
@@ -274,6 +278,6 @@ func (o *outbox) drop() {
 // disconnected resets what concerned the lost connection. The caller holds mu.
 func (o *outbox) disconnected() {
 	o.inflight = 0
-	o.ping, o.pong, o.rest, o.receipt = false, false, false, false
+	o.ping, o.pong, o.rest, o.receipt, o.probe = false, false, false, false, false
 	o.activity.beatTicks, o.activity.resting = 0, false
 }

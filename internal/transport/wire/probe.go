@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 // probeBytes is more than a jumbo frame holds.
@@ -34,4 +36,19 @@ func (t *Transport) probePath(ctx context.Context, conn net.Conn) error {
 		return fmt.Errorf("%w: the answer to a ping is no pong", ErrBadFrame)
 	}
 	return conn.SetDeadline(time.Time{})
+}
+
+// probeAgain sends the probe over the consensus connection to a node, after the one for calls has failed. If the path
+// has begun to drop large packets, this connection fails too, and the node's groups elect leaders that callers reach.
+func (t *Transport) probeAgain(to ident.NodeID) {
+	l := t.existingLink(to, Consensus)
+	if l == nil {
+		return
+	}
+	l.out.mu.Lock()
+	defer l.out.mu.Unlock()
+	if l.conn != nil {
+		l.out.probe = true
+		l.out.wakeWriter()
+	}
 }
