@@ -366,7 +366,7 @@ func (c Config) Validate() error {
 		}
 		host, port, err := net.SplitHostPort(a.addr)
 		if err != nil {
-			return bad(a.field, fmt.Sprintf("%q", a.addr), "give host:port, as 10.0.0.1:7946")
+			return bad(a.field, fmt.Sprintf("%q", a.addr), "give host:port, as 10.0.0.1:7946 or [fd00::1]:7946")
 		}
 		if !isPort(port) {
 			return bad(a.field, fmt.Sprintf("%q", a.addr), "give a port from 0 to 65535, where 0 is any free one")
@@ -378,7 +378,8 @@ func (c Config) Validate() error {
 	for _, addr := range c.Join {
 		host, port, err := net.SplitHostPort(addr)
 		if err != nil || host == "" || !isPort(port) || port == "0" {
-			return bad("Join", fmt.Sprintf("%q", addr), "give host:port of a node's gossip, as 10.0.0.1:7946")
+			return bad("Join", fmt.Sprintf("%q", addr),
+				"give host:port of a node's gossip, as 10.0.0.1:7946 or [fd00::1]:7946")
 		}
 	}
 	for _, d := range []struct {

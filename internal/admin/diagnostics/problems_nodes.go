@@ -123,7 +123,8 @@ func (in *Inspector) unresponsiveProblem(id ident.NodeID, name string) view.Prob
 	}
 	if why := in.unconnected(id); why != nil {
 		p.Reason += ": " + firstLine(why.Error())
-		p.Remedy = "start the node if its process is down; otherwise fix the reported error"
+		p.Remedy = "start the node if its process is down; otherwise fix the reported error, " +
+			"or its --advertise-listen if that address is wrong"
 		if e, ok := errors.AsType[net.Error](why); ok && e.Timeout() { // the host of a process that has ended refuses connections
 			p.Remedy = "check the routes and firewalls between the other nodes and that address"
 		}

@@ -102,6 +102,7 @@ type Bootstrap struct {
 
 	activations  activations
 	skipsDNSWait atomic.Bool // the deadline of Activate leaves no time for listenForDNS
+	failedVote   atomic.Pointer[error]
 
 	role         role
 	lastRestored string // the last Config.Restored of this folder

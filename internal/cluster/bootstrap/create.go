@@ -154,6 +154,9 @@ type ListedNodes struct {
 	other   []string      // addresses of nodes that run another version
 	addr    string        // where this node gossips
 
+	failedVote error // why this node's last vote has chosen nobody, or nil
+	hasNames   bool  // the list has host names, which may be those of other machines
+
 	founders int // see deprecated.go
 }
 
@@ -178,6 +181,9 @@ func (l *ListedNodes) Missing(own ident.NodeID) error {
 		return fmt.Errorf("another fleet name, or --join-only, was given to %s", strings.Join(l.abstain, ", "))
 	case !l.Has(own):
 		return fmt.Errorf("its own gossip address, %s, is not in its list of join addresses, so it waits for a fleet and creates none", l.addr)
+	case len(l.Fresh) >= l.Majority() && l.failedVote != nil:
+		return fmt.Errorf("%d of %d listed nodes are there and fresh, which is enough, but their vote has failed: %w",
+			len(l.Fresh), l.Size, l.failedVote)
 	case len(l.Fresh) >= l.Majority():
 		return fmt.Errorf("%d of %d listed nodes are there and fresh, which is enough: one of them creates the fleet within seconds", len(l.Fresh), l.Size)
 	}
@@ -198,10 +204,22 @@ func (l *ListedNodes) Remedy(own ident.NodeID) string {
 	case !l.Has(own):
 		return "start the listed nodes; if this one should create the fleet with them, add " + l.addr +
 			" to --join on all of them, or set --advertise-gossip if they reach it at another address"
+	case len(l.Fresh) >= l.Majority() && l.failedVote != nil:
+		return "if this lasts, check that the nodes reach each other's --listen or --advertise-listen addresses, " +
+			"that their certificates name those addresses, and that the MTU is right"
 	case len(l.Fresh) >= l.Majority():
 		return "ask again in a few seconds"
+	case l.hasNames && isLoopback(l.addr):
+		return "start the other listed nodes with the same --join and gossip keys; if they are on other machines, " +
+			"set --gossip and --listen to addresses that they can reach, because this node is at " + l.addr
 	}
-	return "start the other listed nodes with the same --join, and check that all have the same gossip keys"
+	return "start the other listed nodes with the same --join, and check that they listen at the addresses " +
+		"that the list resolves to, and that all have the same gossip keys"
+}
+
+func isLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return net.ParseIP(host).IsLoopback()
 }
 
 // Listed returns the nodes that gossip found at the join addresses.
@@ -210,7 +228,10 @@ func (b *Bootstrap) Listed() *ListedNodes {
 		return b.founders()
 	}
 	seeds := b.Peers.Gossip.Seeds()
-	l := &ListedNodes{Size: len(seeds), addr: b.Peers.Gossip.Addr()}
+	l := &ListedNodes{Size: len(seeds), addr: b.Peers.Gossip.Addr(), hasNames: slices.ContainsFunc(b.Join, canMove)}
+	if failed := b.failedVote.Load(); failed != nil {
+		l.failedVote = *failed
+	}
 	own := b.Peers.Gossip.Self()
 	for _, s := range seeds {
 		if slices.ContainsFunc(l.Fresh, func(m gossip.Meta) bool { return m.Node == s.Node }) {
@@ -267,6 +288,7 @@ func (b *Bootstrap) choose(ctx context.Context, l *ListedNodes) error {
 	}
 	b.Voter.hear(p.highest)
 	value, err := p.outcome()
+	b.failedVote.Store(new(err))
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -16,5 +17,16 @@ func TestWhatListedNodesLack(t *testing.T) {
 	l.Fresh = append(l.Fresh, gossip.Meta{Node: 2})
 	if !strings.Contains(l.Missing(1).Error(), "enough") || strings.Contains(l.Remedy(1), "start") {
 		t.Errorf("two of three: %v; %s", l.Missing(1), l.Remedy(1))
+	}
+	l.failedVote = errors.New("bad certificate")
+	if !errors.Is(l.Missing(1), l.failedVote) || !strings.Contains(l.Remedy(1), "certificates") {
+		t.Errorf("after a failed vote: %v; %s", l.Missing(1), l.Remedy(1))
+	}
+}
+
+func TestANodeWhoseNameIsLoopbackSaysSo(t *testing.T) {
+	l := &ListedNodes{Size: 3, Fresh: []gossip.Meta{{Node: 1}}, addr: "127.0.1.1:7946", hasNames: true}
+	if !strings.Contains(l.Remedy(1), l.addr) {
+		t.Error(l.Remedy(1))
 	}
 }
