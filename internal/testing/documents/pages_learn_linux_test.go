@@ -19,6 +19,7 @@ var learnPages = part{
 		},
 		"is a step of .ci/run": {
 			"go run ./cmd/fleetd demo", "go test ./internal/testing/integration/calls -run Linearizable",
+			"go test ./internal/transport/attempts",
 			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/integration/nodes -run Nginx",
 		},
 		"tests or measures for minutes": {
@@ -29,6 +30,9 @@ var learnPages = part{
 			"go run ./cmd/fleetsim --level runbooks --for 20m",
 			"go run ./cmd/fleetsim --level fleet --seed 1000000000000 --for 10m",
 			"go run ./cmd/fleetsim --level fleet --seed 2000000000000 --for 10m",
+			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/lan -run DNS -timeout 20m -nodes 12 -outage 5m",
+			"RAFTFLEET_INTEGRATION=1 go test ./cmd/fleetctl -run DisasterDrill -v -timeout 1h -drill-rounds 20 " +
+				"-drill-faults writer,deploy,outage",
 			"RAFTFLEET_SEED=$RANDOM$RANDOM go test -v -timeout 0 ./cmd/fleetctl -run TestHazard350_ -for 15m",
 			"go test ./internal/testing/mutants -mutants . -timeout 60m", "go test ./internal/testing/explore -complete",
 			"cd internal/testing/differential && go test .",
