@@ -21,8 +21,9 @@ import (
 const (
 	// objectsPerSecond limits the visits of the whole fleet. Each may load all replicas of its object.
 	objectsPerSecond = 525
-	// A step visits stepObjects, parallelVisits of them at a time, and then records its progress.
-	stepObjects, parallelVisits = 300, 32
+	// A step visits stepObjects and then records its progress. It visits them all at once, so that they share packets
+	// and disk syncs, which leaves more CPU time for calls.
+	stepObjects = 300
 	// maxMissed is how many objects a visit can leave behind for later. Its record must fit into a setting.
 	maxMissed = 64
 	// An object has visitTimeout to begin the consumer. Those that were missed are tried again after retryAfter.
@@ -88,7 +89,7 @@ func (v *Visitor) step(ctx context.Context, old *catalog.Visit) (worked bool, er
 	}
 
 	failures := make([]error, len(batch))
-	_ = v.Exec.Each(len(batch), parallelVisits, func(i int) error {
+	_ = v.Exec.Each(len(batch), stepObjects, func(i int) error {
 		failures[i] = v.visit(ctx, c, next.Consumer, batch[i])
 		return nil
 	})
