@@ -19,7 +19,7 @@ func (n *node) receive(e *event) {
 	memory.Release()
 	if core != nil {
 		n.turnLoops()
-		if now := n.coreOf(e); now == core && !n.disk.dying && !bytes.Equal(now.AppendFingerprint(nil), before) {
+		if now := n.coreOf(e); now == core && !n.disk.dying && !bytes.Equal(n.fingerprint(now), before) {
 			n.w.violate(Apart, "node %d: what is meant for a member of group %d that was here before changes the one that is", n.id, binary.LittleEndian.Uint64(e.body))
 		}
 	}
@@ -45,7 +45,15 @@ func (n *node) notFor(e *event) (core *consensus.Core, knows []byte) {
 	}
 	n.w.result.Checked++
 	n.w.result.Counts["to a former member"]++
-	return core, core.AppendFingerprint(nil)
+	return core, n.fingerprint(core)
+}
+
+// fingerprint returns the state that a core has once it knows the present time. While the log is blocked, every turn of
+// an event loop tells the time to the members whose proposals wait, whatever has caused that turn.
+func (n *node) fingerprint(core *consensus.Core) []byte {
+	current := core.Clone(nil)
+	current.SetTime(n.clock.monotonic(n.w.now))
+	return current.AppendFingerprint(nil)
 }
 
 func (n *node) coreOf(e *event) *consensus.Core {

@@ -27,6 +27,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 743009198},  // two leaders failed during a move, and only learners had the entries of the second
 		{Groups, 744001435},  // the end of a partition from before the healing ended a later one
 		{Groups, 760008802},  // a later leader replaced an entry by an older one, and the node crashed before the next came
+		{Groups, 88937750},   // a member whose log was blocked learned the time, and the check blamed a late message
 		{Groups, 820002080},  // the check asked a learner to campaign
 		{Groups, 821000396},  // the simulator let a load wait for a member that applied slowly
 		{Groups, 1182362687}, // a slow leader handed over to a node that came back, and the check took that for a disturbance
