@@ -104,6 +104,8 @@ type smallRead struct {
 // readSmall returns the state of a group from its member on a node, or the zero value.
 func (s *states) readSmall(ctx context.Context, node ident.NodeID, w wantedState) smallState {
 	if node == s.ID {
+		ctx, cancel := s.Exec.WithTimeout(ctx, smallTimeout) // a call of the object may hang
+		defer cancel()
 		return s.readSmallHere(ctx, s.cut, w)
 	}
 	r := &smallRead{wanted: w, done: make(chan struct{})}
