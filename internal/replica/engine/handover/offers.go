@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -27,7 +28,7 @@ import (
 // why a build fails: then a leader guesses, but only once. A leader that gets the group back prefers another voter next, since two builds may each fail
 // a call for a reason of their own.
 
-// An Offer names the voters that may serve a call. If it has none, the builds of some are about to be published.
+// An Offer names the voters that may serve a call. If it has none, some voters have just restarted.
 type Offer struct {
 	able  map[ident.NodeID]bool
 	guess uint64 // identifies the cause if they are not known to be able, else 0
@@ -78,7 +79,8 @@ func (a Advisor) OfferFor(s *rsm.State, operations []string, cause uint64, failu
 	for _, v := range a.Config.Voters {
 		node := ident.NodeID(v.Node)
 		t, up := a.TypeOn(node, own.Name)
-		if awaited = awaited || up && t == nil; !up || t == nil || t.Like(own) || a.Host.DiskFull(node) {
+		awaited = awaited || a.awaits(node, t, up)
+		if !up || t == nil || t.Like(own) || a.Host.DiskFull(node) {
 			continue
 		}
 		serves := voters.Serves(t, stored, operations)
@@ -101,6 +103,16 @@ func (a Advisor) OfferFor(s *rsm.State, operations []string, cause uint64, failu
 		return &Offer{}
 	}
 	return nil
+}
+
+// awaits reports whether a voter has just restarted, so that only its heartbeat or only its build has arrived. t and up
+// are the results of TypeOn.
+func (a Advisor) awaits(node ident.NodeID, t *appversion.Type, up bool) bool {
+	if up {
+		return t == nil
+	}
+	published, known := a.Published().Of(node)
+	return known && a.Peers.Expects(node, published.Boot, a.Exec.Monotonic())
 }
 
 // OffersFor returns the offers for the items of an evaluation, by their positions. It runs on the apply worker.
@@ -168,7 +180,8 @@ func (a Advisor) OfferForRows(err error, operations []string) *Offer {
 	for _, v := range a.Config.Voters {
 		node := ident.NodeID(v.Node)
 		t, up := a.TypeOn(node, own.Name)
-		if awaited = awaited || up && t == nil; !up || t == nil || a.Host.DiskFull(node) {
+		awaited = awaited || a.awaits(node, t, up)
+		if !up || t == nil || a.Host.DiskFull(node) {
 			continue
 		}
 		if has, _ := t.Has(operations); has && t.HasTableMark(needs.Table, "") && t.HasTableMark(needs.Table, needs.Mark) != needs.Lacks {

@@ -62,6 +62,8 @@ type Peer struct {
 	clockAt     int64 // time of the heartbeat that showed the clock
 	agreed      int64 // like Clock, for Heartbeat.Agreed
 	vitals      Vitals
+	expected    uint64 // the process that Expects was last asked about
+	expectedAt  int64  // when it was first asked about it
 }
 
 // Up reports whether the node is known and alive.
@@ -100,6 +102,22 @@ func (l *Peers) Nodes() []ident.NodeID {
 func (l *Peers) Runs(node ident.NodeID, boot uint64) bool {
 	p := l.Of(node)
 	return p.Up() && p.Boot == boot && !p.Deaf
+}
+
+// Expects reports whether a node that counts as down may be about to return. boot is the process that the node has
+// published in the catalog, which can arrive before the first heartbeat of that process. The heartbeat is expected
+// for NodeTimeout from the first call, since the process may also have died.
+func (l *Peers) Expects(node ident.NodeID, boot uint64, now int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p := l.peers[node]
+	if p == nil || !p.Down || p.Boot == boot {
+		return false
+	}
+	if p.expected != boot {
+		p.expected, p.expectedAt = boot, now
+	}
+	return now-p.expectedAt <= int64(NodeTimeout)
 }
 
 // Gone reports whether a node is down. A node of which nothing is known may be alive.

@@ -45,3 +45,26 @@ func TestTheBytesOfAHeartbeat(t *testing.T) {
 		t.Errorf("%x is read as %+v", b, got)
 	}
 }
+
+func TestAPublishedProcessIsExpectedForOneTimeout(t *testing.T) {
+	now, peers := int64(time.Hour), new(Peers)
+	peers.Init(2)
+	peers.Count([]ident.NodeID{1}, nil, func() int64 { return now })
+	peers.Receive(1, 7, &Heartbeat{Stopping: true}, true, now)
+	if peers.Expects(1, 8, now) || peers.Expects(3, 8, now) {
+		t.Error("a node that is up or unknown is expected")
+	}
+	peers.ConfirmStop(1)
+	if peers.Expects(1, 7, now) {
+		t.Error("the process that has stopped is expected")
+	}
+	for boot := uint64(8); boot < 10; boot++ {
+		now += int64(time.Minute)
+		if !peers.Expects(1, boot, now) || !peers.Expects(1, boot, now+int64(NodeTimeout)) {
+			t.Errorf("process %d is not expected", boot)
+		}
+		if peers.Expects(1, boot, now+int64(NodeTimeout)+1) {
+			t.Errorf("process %d is still expected after the timeout", boot)
+		}
+	}
+}
