@@ -11,8 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
-// loseSleepingLeader stops the node that leads a group, when all members sleep in memory. It returns the other nodes, when they know.
-func (c *cluster) loseSleepingLeader(g ident.GroupID) (a, b ident.NodeID) {
+// awaitSleep returns when the members of a group sleep on all nodes.
+func (c *cluster) awaitSleep(g ident.GroupID) {
 	c.t.Helper()
 	c.eventually("all members sleep", func() bool {
 		for id := range c.nodes {
@@ -22,6 +22,12 @@ func (c *cluster) loseSleepingLeader(g ident.GroupID) (a, b ident.NodeID) {
 		}
 		return true
 	})
+}
+
+// loseSleepingLeader stops the node that leads a group, when all members sleep in memory. It returns the other nodes, when they know.
+func (c *cluster) loseSleepingLeader(g ident.GroupID) (a, b ident.NodeID) {
+	c.t.Helper()
+	c.awaitSleep(g)
 	dead := c.leader(g)
 	c.stop(dead)
 	a, b = dead%3+1, (dead+1)%3+1
@@ -79,14 +85,7 @@ func TestHazard89_ALeaderThatForgotThatItLeadsIsElected(t *testing.T) {
 			c.cut[[2]ident.NodeID{id, leader}] = is && id != leader
 		}
 	}
-	c.eventually("all members sleep", func() bool {
-		for id := range c.nodes {
-			if info, _ := c.host(id).Directory.Info(g1); !info.Asleep {
-				return false
-			}
-		}
-		return true
-	})
+	c.awaitSleep(g1)
 	deaf(true)
 	c.eventually("the leader forgets that it leads", func() bool {
 		info, _ := c.host(leader).Directory.Info(g1)
@@ -106,14 +105,7 @@ func TestHazard499_ALeaderThatHearsNobodyIsReplacedByACall(t *testing.T) {
 	c.add(g1, "sum", inMemory(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
 	leader := c.leader(g1)
-	c.eventually("all members sleep", func() bool {
-		for id := range c.nodes {
-			if info, _ := c.host(id).Directory.Info(g1); !info.Asleep {
-				return false
-			}
-		}
-		return true
-	})
+	c.awaitSleep(g1)
 	c.mu.Lock()
 	for id := range c.nodes {
 		c.cut[[2]ident.NodeID{id, leader}] = id != leader
@@ -206,14 +198,7 @@ func TestHazard89_AFailedDiskWakesNoSleepingGroup(t *testing.T) {
 	c.add(g1, "sum", inMemory(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
 	dead := c.leader(g1)
-	c.eventually("all members sleep", func() bool {
-		for id := range c.nodes {
-			if info, _ := c.host(id).Directory.Info(g1); !info.Asleep {
-				return false
-			}
-		}
-		return true
-	})
+	c.awaitSleep(g1)
 	c.host(dead).diskFailed(errors.New("the disk has failed"))
 	for id := range c.nodes {
 		if id == dead {
