@@ -183,6 +183,7 @@ func (s *Schema) Due(from rows.Reader, now int64, pending Pending) (first int64)
 }
 
 func (t *Table) due(from rows.Reader, r *record, pending Pending) int64 {
+	r = r.advanced(t.Name, pending)
 	last := r.lastNumber(from, t.Name)
 	if r.Failure != "" || t.unbuilt(r, nil) != nil || slices.ContainsFunc(r.Consumers, func(c consumer) bool { return t.consumerDue(c, last, pending) }) {
 		return 1
@@ -215,7 +216,7 @@ func (tx *Tx) Upkeep(turn uint64) {
 			continue
 		}
 		if at := t.due(tx.rows, r, l.pending); at != 0 && at <= l.Now || t.released(r, l.Members) {
-			tx.keepUp(t, r.clone())
+			tx.keepUp(t, r.advanced(t.Name, l.pending).clone())
 		}
 	}
 }

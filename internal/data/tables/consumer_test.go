@@ -1,0 +1,33 @@
+package tables
+
+import (
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+)
+
+func TestAFinishedBatchNeedsAnEntryOnlyIfWorkIsLeft(t *testing.T) {
+	items := new(rows.Memory)
+	for number := range uint64(2) {
+		items.Set("events", itemKey(number+1), []byte("item"))
+	}
+	for name, c := range map[string]struct {
+		sent, keep            uint64
+		unkeyed, pending, due bool
+	}{
+		"all items are taken":          {sent: 2},
+		"an item is left":              {sent: 1, due: true},
+		"an item can be trimmed":       {sent: 2, keep: 1, due: true},
+		"the batch still has the item": {sent: 2, keep: 1, pending: true},
+		"the batch is of release 4":    {sent: 2, unkeyed: true, due: true},
+	} {
+		stream := &Table{Name: "events", Consumers: []string{"mail"}, Keep: Retention{Items: c.keep}}
+		r := &record{Consumers: []consumer{{Name: "mail", Sent: c.sent, Keyed: !c.unkeyed}}}
+		if at := stream.due(items, r, func(_, _ string) bool { return c.pending }); (at != 0) != c.due {
+			t.Errorf("%s: an entry is due at %d", name, at)
+		}
+		if r.Consumers[0].Done != 0 {
+			t.Errorf("%s: the stored record has changed", name)
+		}
+	}
+}
