@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/upkeep"
@@ -171,19 +172,33 @@ func (v *Visitor) visit(ctx context.Context, c *router.Complete, consumer appver
 		return o
 	}
 	// The first query makes the leader propose an entry, and a later one sees that the entry is committed. Under load,
-	// that takes about 20 ms, and asking sooner only costs more queries.
-	for pause := 20 * time.Millisecond; ; pause *= 2 {
+	// followers know that after about 40 ms, and asking sooner only costs more queries.
+	for pause := 40 * time.Millisecond; ; pause *= 2 {
 		answer, err := v.Router.Query(ctx, v.Exec.Now(), g.Name, query, ofType)
+		lacks, index := upkeep.ReadVisit(answer)
 		_, ofObject := errors.AsType[*group.MachineError](err)
 		switch {
 		case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrWrongType): // it has ended meanwhile
 			return nil
 		case ofObject: // its text is not for everybody who may see the status
 			return errQueryFails
-		case err != nil || !upkeep.LacksConsumer(answer):
+		case err != nil || !lacks:
 			return err
 		case !v.Exec.Sleep(ctx, pause):
 			return errNotBegun
+		case v.begunHere(ctx, id, query, index):
+			return nil
 		}
 	}
+}
+
+// begunHere reports whether this node has a member that has begun the consumer after an index at which the group lacked
+// it. That saves a round of heartbeats. An older state proves nothing: it may not even have the stream.
+func (v *Visitor) begunHere(ctx context.Context, id ident.GroupID, query []byte, lackedAt uint64) bool {
+	if !v.Router.Calls.HasApplied(id, lackedAt+1) {
+		return false
+	}
+	answer, err := v.Router.Calls.QueryAt(ctx, id, lackedAt+1, typedef.ReadQuery(query))
+	lacks, _ := upkeep.ReadVisit(answer)
+	return err == nil && !lacks
 }

@@ -22,7 +22,7 @@ func (s *State) Query(query []byte, rules int) ([]byte, error) {
 // QueryMetered is Query, and adds the rows that the query reads to used, unless that is nil.
 func (s *State) QueryMetered(query typedef.Query, rules int, used *tables.Usage) ([]byte, error) {
 	if query.Purpose == typedef.ForVisit {
-		return upkeep.AnswerVisit(s.Object.Rows(), query.Inquiry())
+		return upkeep.AnswerVisit(s.Object.Rows(), s.Index, query.Inquiry())
 	}
 	if query.Kind == typedef.InquiryQuery && s.Build.Definition() != nil {
 		return indexing.Answer(new(s.parts()), query.Inquiry())

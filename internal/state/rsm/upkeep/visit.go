@@ -15,16 +15,20 @@ func VisitQuery(stream, consumer string) []byte {
 	return binfmt.AppendStrings(typedef.BeginInquiry(typedef.ForVisit), stream, consumer)
 }
 
-// AnswerVisit answers the inquiry in a VisitQuery.
-func AnswerVisit(stored rows.Reader, inquiry []byte) ([]byte, error) {
+// AnswerVisit answers the inquiry in a VisitQuery from the rows at an index of the log.
+func AnswerVisit(stored rows.Reader, index uint64, inquiry []byte) ([]byte, error) {
 	in := binfmt.Reader{Rest: inquiry}
 	stream, consumer := in.Text(), in.Text()
 	if in.Failed {
 		return nil, protocol.ErrBadRequest
 	}
 	lacks, err := tables.LacksConsumer(stored, stream, consumer)
-	return []byte{binfmt.ByteOf(lacks)}, err
+	return binfmt.AppendNumbers(nil, uint64(binfmt.ByteOf(lacks)), index), err
 }
 
-// LacksConsumer reads the answer to a VisitQuery.
-func LacksConsumer(answer []byte) bool { return len(answer) != 1 || answer[0] != 0 }
+// ReadVisit reads the answer to a VisitQuery. If that is malformed, the consumer counts as lacking.
+func ReadVisit(answer []byte) (lacks bool, index uint64) {
+	in := binfmt.Reader{Rest: answer}
+	flag, index := in.Uvarint(), in.Uvarint()
+	return flag != 0 || in.Failed, index
+}
