@@ -178,6 +178,7 @@ func TestCallsThatHangStayInTheirGroups(t *testing.T) {
 			for _, name := range []string{"command", "query", "healthy"} {
 				b.expect(t, n, name, 5, 5)
 			}
+			leader := f.Node(f.Leader("command")) // a backup tries the member on its own node first
 			go b.bad.Call(ctx, n, "command", 100)
 			follower := f.Node((f.Leader("query") + 1) % 3) // once a query hangs, Leader may wait for it too
 			for range 50 {
@@ -214,8 +215,8 @@ func TestCallsThatHangStayInTheirGroups(t *testing.T) {
 					t.Fatal(err)
 				}
 				b.expect(t, n, "command", 1, 6)
-			} else if _, err := n.Backup(ctx, io.Discard, view.BackupOptions{}); err != nil { // the followers have the state
-				t.Error(err)
+			} else if _, err := leader.Backup(ctx, io.Discard, view.BackupOptions{}); err != nil {
+				t.Errorf("the followers have the state: %v", err)
 			}
 		})
 	}
