@@ -2,6 +2,7 @@ package rsm
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 
@@ -21,6 +22,18 @@ func (s *State) Capture(rules int) (write func(io.Writer) error, inPlace bool, e
 		return write, inPlace, err
 	}
 	return s.afterRows(write), inPlace && s.Object == nil, nil // no command changes the machine that an object has written
+}
+
+// WriteBody writes what Capture would, but at once. That saves a copy of the rows, which must not be on disk.
+func (s *State) WriteBody(w io.Writer, rules int) error {
+	write, _, err := s.CaptureMachine(rules)
+	if err == nil && s.hasRows() {
+		err = rows.Write(w, s.Cut.Rows(), cmp.Or(s.Object.Store(), new(rows.Memory)))
+	}
+	if err != nil {
+		return err
+	}
+	return write(w)
 }
 
 // Restore replaces the state by the one in the snapshot of an index. It reads r to its end. A machine that is large needs r to have a method

@@ -65,12 +65,8 @@ func (sn *Snapshots) encodeObject(cut uint64, limit int64) (SmallState, error) {
 	earlier := s.Cut
 	defer func() { s.Cut = earlier }()
 	s.Cut = nil
-	write, _, err := capture(s, sn.a.ReadableRules())
-	if err != nil {
-		return SmallState{}, err
-	}
 	b := bytes.NewBuffer(s.Head())
-	err = safely("written", func() error { return write(b) })
+	err := safely("written", func() error { return s.WriteBody(b, sn.a.ReadableRules()) })
 	return SmallState{Index: s.Index, Body: b.Bytes()}, err
 }
 
