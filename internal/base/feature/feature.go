@@ -182,4 +182,6 @@ const (
 	SparseBackups Feature = Release8
 	// A restore adds small groups in batches, and writes their first snapshots straight to their nodes.
 	BulkRestores Feature = Release8
+	// The position after a consumer's last batch waits for the next entry. Older members would stay loaded until then.
+	WaitingPositions Feature = Release8
 )

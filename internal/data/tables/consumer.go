@@ -11,7 +11,7 @@ import (
 
 // The batch of a consumer is the argument of an effect, and each consumer of a stream has at most one. So a batch is retried, shown, paused and canceled
 // like any effect. Once it is no longer pending, upkeep moves the consumer's position and starts the next one.
-// If there is no next one, the stored position waits for other upkeep, which saves an entry: see advanced.
+// If there is no next one, the position gets no entry of its own: see Schema.Due.
 //
 // The effect's action is the name of the consumer, and its key is that of the stream: a deploy may move a consumer's name to another stream. For the
 // batches of release 4, see unkeyed.go.
@@ -47,19 +47,6 @@ func (c consumer) done(stream string, pending Pending) uint64 {
 	return c.Sent
 }
 
-// advanced returns the record with the positions of the consumers whose last batch is over. It is r itself if all are
-// up to date.
-func (r *record) advanced(stream string, pending Pending) *record {
-	next := r
-	for i, c := range r.Consumers {
-		if c.Keyed && c.Done != c.Sent && !pending(c.Name, stream) {
-			next = next.clone()
-			next.Consumers[i].Done = c.Sent
-		}
-	}
-	return next
-}
-
 // send makes items the batch of a consumer, and returns its size.
 func (tx *Tx) send(stream string, c *consumer, items []Item) (int, error) {
 	batch := Batch{Group: tx.leader.Group, Items: items}
@@ -79,10 +66,21 @@ func (tx *Tx) pendingItems(stream string, c consumer) []Item {
 	return batch.Items
 }
 
-// consumerDue reports whether serveConsumers has something to do for one. Its record must be advanced.
+// consumerDue reports whether serveConsumers has something to do for one.
 func (t *Table) consumerDue(c consumer, last uint64, pending Pending) bool {
 	return c.Done < last && slices.Contains(t.Consumers, c.Name) && !pending(c.Name, c.key(t.Name)) &&
 		!c.inheritsBatch(t.Name, pending)
+}
+
+// advanced returns a record with the positions that serveConsumers would give to keyed consumers. r stays as it is.
+func (t *Table) advanced(r *record, pending Pending) *record {
+	for i, c := range r.Consumers {
+		if c.Keyed && t.consumerDue(c, c.Sent, pending) {
+			r = r.clone()
+			r.Consumers[i].Done = c.Sent
+		}
+	}
+	return r
 }
 
 // serveConsumers gives their next batches to those that are idle.

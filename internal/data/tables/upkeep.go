@@ -160,11 +160,15 @@ func (t *Table) builds(s *storedIndex, members Members) bool {
 }
 
 // Due returns when upkeep that has begun needs an entry, 0 for never. now is the time of the last one.
-func (s *Schema) Due(from rows.Reader, now int64, pending Pending) (first int64) {
+// With positionsWait, a consumer's new position is no reason by itself, and is stored with the next entry.
+func (s *Schema) Due(from rows.Reader, now int64, pending Pending, positionsWait bool) (first int64) {
 	for _, t := range s.Tables {
 		r, err := t.record(from)
 		if err != nil {
 			continue
+		}
+		if positionsWait {
+			r = t.advanced(r, pending)
 		}
 		at := t.due(from, r, pending)
 		switch {
@@ -183,7 +187,6 @@ func (s *Schema) Due(from rows.Reader, now int64, pending Pending) (first int64)
 }
 
 func (t *Table) due(from rows.Reader, r *record, pending Pending) int64 {
-	r = r.advanced(t.Name, pending)
 	last := r.lastNumber(from, t.Name)
 	if r.Failure != "" || t.unbuilt(r, nil) != nil || slices.ContainsFunc(r.Consumers, func(c consumer) bool { return t.consumerDue(c, last, pending) }) {
 		return 1
@@ -216,7 +219,7 @@ func (tx *Tx) Upkeep(turn uint64) {
 			continue
 		}
 		if at := t.due(tx.rows, r, l.pending); at != 0 && at <= l.Now || t.released(r, l.Members) {
-			tx.keepUp(t, r.advanced(t.Name, l.pending).clone())
+			tx.keepUp(t, r.clone())
 		}
 	}
 }

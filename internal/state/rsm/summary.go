@@ -3,6 +3,7 @@ package rsm
 import (
 	"hash/crc32"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -69,7 +70,8 @@ func (s *State) UpkeepDue() int64 {
 		due = Earliest(due, max(s.Time, 1))
 	}
 	if s.keepsUp() {
-		due = Earliest(due, s.Build.Schema().Due(s.Object.Store(), s.Time, s.hasEffect))
+		positionsWait := feature.WaitingPositions.In(s.Rules)
+		due = Earliest(due, s.Build.Schema().Due(s.Object.Store(), s.Time, s.hasEffect, positionsWait))
 	}
 	return due
 }
