@@ -186,19 +186,25 @@ func (v *Visitor) visit(ctx context.Context, c *router.Complete, consumer appver
 			return err
 		case !v.Exec.Sleep(ctx, pause):
 			return errNotBegun
-		case v.begunHere(ctx, id, query, index):
+		case begunHere(ctx, v.Router.Calls, id, query, index):
 			return nil
 		}
 	}
 }
 
+// members are those of this node, see engine.Calls.
+type members interface {
+	HasApplied(g ident.GroupID, index uint64) bool
+	QueryAt(ctx context.Context, g ident.GroupID, index uint64, q typedef.Query) ([]byte, error)
+}
+
 // begunHere reports whether this node has a member that has begun the consumer after an index at which the group lacked
 // it. That saves a round of heartbeats. An older state proves nothing: it may not even have the stream.
-func (v *Visitor) begunHere(ctx context.Context, id ident.GroupID, query []byte, lackedAt uint64) bool {
-	if !v.Router.Calls.HasApplied(id, lackedAt+1) {
+func begunHere(ctx context.Context, here members, id ident.GroupID, query []byte, lackedAt uint64) bool {
+	if lackedAt == 0 || !here.HasApplied(id, lackedAt+1) { // 0 is from a malformed answer
 		return false
 	}
-	answer, err := v.Router.Calls.QueryAt(ctx, id, lackedAt+1, typedef.ReadQuery(query))
+	answer, err := here.QueryAt(ctx, id, lackedAt+1, typedef.ReadQuery(query))
 	lacks, _ := upkeep.ReadVisit(answer)
 	return err == nil && !lacks
 }

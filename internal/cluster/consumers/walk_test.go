@@ -1,6 +1,7 @@
 package consumers
 
 import (
+	"context"
 	"errors"
 	"math"
 	"strings"
@@ -9,7 +10,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/upkeep"
 )
 
 func TestAVisitLeavesBehindOnlyWhatItCanRecord(t *testing.T) {
@@ -36,5 +40,23 @@ func TestAVisitLeavesBehindOnlyWhatItCanRecord(t *testing.T) {
 	fails := visit.Failure != "" || visit.FailingSince != 0
 	if fails || visit.Done != 2*maxMissed || visit.Cursor != batch[2*maxMissed-1] {
 		t.Errorf("after a successful retry, the visit is %+v", visit)
+	}
+}
+
+// appliedUpTo is a member whose object does not lack the consumer, because it has no stream.
+type appliedUpTo uint64
+
+func (m appliedUpTo) HasApplied(_ ident.GroupID, index uint64) bool { return index <= uint64(m) }
+
+func (m appliedUpTo) QueryAt(_ context.Context, _ ident.GroupID, _ uint64, q typedef.Query) ([]byte, error) {
+	return upkeep.AnswerVisit(rows.None, uint64(m), q.Inquiry())
+}
+
+func TestOnlyANewerStateConfirmsAVisit(t *testing.T) {
+	query := upkeep.VisitQuery("events", "mail")
+	for lackedAt, want := range map[uint64]bool{0: false, 4: true, 5: false, 6: false} {
+		if got := begunHere(t.Context(), appliedUpTo(5), 1, query, lackedAt); got != want {
+			t.Errorf("the leader lacked the consumer at index %d, and index 5 confirms the visit: %t", lackedAt, got)
+		}
 	}
 }
