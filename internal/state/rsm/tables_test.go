@@ -95,6 +95,20 @@ func expectRows(t *testing.T, s *State, now, atCut int64) {
 	}
 }
 
+func TestWriteBodyWritesWhatCaptureDoes(t *testing.T) {
+	cut := withNumbers(t, addMany)
+	beginCut(t, cut, 1)
+	if _, err := lead(t, cut, trial.Leader{Rules: feature.Newest}, deleteOne); err != nil {
+		t.Fatal(err)
+	}
+	for i, s := range []*State{withNumbers(t), withNumbers(t, addOne, deleteOne), withNumbers(t, addMany), cut} {
+		got := bytes.NewBuffer(s.Head())
+		if err := s.WriteBody(got, feature.Newest); err != nil || !bytes.Equal(got.Bytes(), snapshotOf(t, s)) {
+			t.Errorf("state %d has other bytes than its snapshot: %v", i, err)
+		}
+	}
+}
+
 // The backup may have the key in its former owner, so it must not have it in an object that was created meanwhile.
 func TestHazard494_ANewObjectSavesItsStateBeforeItsFirstKey(t *testing.T) {
 	d := group.DefineObject("t", func() *int { return new(int) })
