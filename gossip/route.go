@@ -75,15 +75,15 @@ func (g *Gossip) chooseHost() (string, error) {
 	return chosen.ip.String(), nil
 }
 
-// choose keeps the address in use unless that is gone or was the last resort. It also gives up a guess, which is an
-// address that has never had the route to a seed, when another address has that route or is a seed itself.
+// choose keeps the address in use unless that is gone, was the last resort, or another address is a seed itself. It
+// also gives up a guess, which is an address that has never had the route to a seed, when another one has that route.
 func choose(all []candidate, used netip.Addr, wasRouted bool) candidate {
 	best := slices.MinFunc(all, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
 	worst := max(best.rank, publicElsewhere)
 	switch {
-	case wasRouted:
 	case best.rank == listedAsSeed:
 		worst = listedAsSeed
+	case wasRouted:
 	case best.rank <= publicToSeed:
 		worst = publicToSeed
 	}

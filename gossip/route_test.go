@@ -18,11 +18,12 @@ func TestANodeKeepsTheAddressThatItHasChosen(t *testing.T) {
 		"a guess":         {[]candidate{{vpn, privateByDefault}, {lan, publicToSeed}}, vpn, lan},
 		"a VPN":           {[]candidate{{vpn, privateToSeed}, {lan, privateElsewhere}}, lan, lan},
 		"a temporary one": {[]candidate{{vpn, privateToSeed}, {lan, listedAsSeed}}, vpn, lan},
+		"a late name":     {[]candidate{{vpn, privateToSeed}, {lan, listedAsSeed}}, vpn, lan},
 		"it is gone":      {[]candidate{{docker, onLocalBridge}, {vpn, privateByDefault}}, lan, vpn},
 		"the last resort": {[]candidate{{docker, onLocalBridge}, {lan, privateByDefault}}, docker, lan},
 		"no better one":   {[]candidate{{vpn, onLocalBridge}, {docker, onLocalBridge}}, docker, docker},
 	} {
-		if got := choose(c.all, c.used, name == "a VPN").ip; got != c.want {
+		if got := choose(c.all, c.used, name == "a VPN" || name == "a late name").ip; got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
