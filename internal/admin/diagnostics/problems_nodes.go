@@ -179,8 +179,11 @@ const joinsWithin = 30 * time.Second
 // joiningProblem describes a node that registered but does not become active.
 func (in *Inspector) joiningProblem(id ident.NodeID, name string) view.Problem {
 	p := view.Problem{Kind: "node_joining", Thing: name, Reason: "it registered but does not become active", Remedy: "see the log of node " + name}
-	if why := in.unconnected(id); why != nil {
+	why := in.unconnected(id)
+	if why != nil {
 		p.Reason += ": " + firstLine(why.Error())
+	}
+	if why != nil && !errors.Is(why, wire.ErrRefused) {
 		p.Remedy = "check that the nodes reach each other's advertised addresses in both directions, " +
 			"and that no firewall or wrong MTU is in the way"
 	}

@@ -21,7 +21,8 @@ var probe = bytes.Repeat(appendFrame(nil, kindPing), probeBytes/frameHead)
 // would pass and entries would not, so a leader would keep its followers without replicating anything.
 func (t *Transport) probePath(ctx context.Context, conn net.Conn) error {
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	err := conn.SetDeadline(time.Now().Add(t.cfg.dialTimeout))
+	began := time.Now()
+	err := conn.SetDeadline(began.Add(t.cfg.dialTimeout))
 	if err == nil {
 		_, err = conn.Write(probe)
 	}
@@ -29,7 +30,11 @@ func (t *Transport) probePath(ctx context.Context, conn net.Conn) error {
 	if err == nil {
 		_, err = io.ReadFull(conn, answer)
 	}
-	if err != nil {
+	switch {
+	case err == nil:
+	case time.Since(began) < min(t.silence(), t.cfg.dialTimeout)/2: // a path that drops packets ends nothing so soon
+		return fmt.Errorf("the connection has ended right after the handshake: %w", err)
+	default:
 		return fmt.Errorf("the handshake has passed but large packets get no answer, which suggests a wrong MTU: %w", err)
 	}
 	if !bytes.Equal(answer, appendFrame(nil, kindPong)) {
