@@ -63,8 +63,8 @@ func TestTooMuchForTheLogWaits(t *testing.T) {
 // A follower with a full disk falls behind, and catches up once there is space. The others continue meanwhile.
 func TestFollowersFullDisk(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, blobType)
-	c.add(g1, "blob", quick, 1, 2, 3)
+	c := newCluster(t, 3, attic{}) // with snapshots, the log would reuse its segments and be full only for moments
+	c.add(g1, "attic", quick, 1, 2, 3)
 	big := Proposal{Body: make([]byte, 64<<10)}
 	c.command(g1, big)
 	full := c.leader(g1)%3 + 1
