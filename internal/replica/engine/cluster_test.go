@@ -270,7 +270,7 @@ func (c *cluster) add(g ident.GroupID, typ string, config group.Config, on ...id
 // eventually polls a state for which there is no event to wait for.
 func (c *cluster) eventually(what string, ok func() bool) {
 	c.t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(time.Minute) // with the race detector on a busy machine, filling a disk takes over 20 s
 	for !ok() {
 		if time.Now().After(deadline) {
 			c.t.Fatalf("never: %s", what)

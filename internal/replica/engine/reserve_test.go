@@ -109,21 +109,30 @@ func TestHazard135_CommandsThatFreeSpaceLeaveTheRestOfTheReserve(t *testing.T) {
 	c := newCluster(t, 1, greedy{})
 	c.add(g1, "greedy", quick, 1)
 	c.fillDisks(1)
-	c.eventually("the reserve of groups is used up", func() bool {
-		const burst = 1000
+	// As few as three commands of a burst may pass, so this can take over a hundred bursts. Each must make progress.
+	const burst = 1000 // more than the whole reserve holds
+	body, applied := make([]byte, reserve.MaxFreeingBytes), 0
+	for c.host(1).Health.reserve.ForGroups() > 0 {
 		done := make(chan error, burst)
 		for range burst {
-			c.host(1).Calls.Propose(g1, Proposal{Body: make([]byte, reserve.MaxFreeingBytes)}, func(_ []byte, err error) { done <- err })
+			c.host(1).Calls.Propose(g1, Proposal{Body: body}, func(_ []byte, err error) { done <- err })
 		}
 		c.eventually("no command waits for space", func() bool { return len(done) == burst })
+		before := applied
+		var refusal error
 		for range burst {
-			if err := <-done; err != nil && !errors.Is(err, group.ErrOverloaded) {
+			if err := <-done; err == nil {
+				applied++
+			} else if refusal = err; !errors.Is(err, group.ErrOverloaded) {
 				t.Fatal(err)
 			}
 		}
-		return c.host(1).Health.reserve.ForGroups() <= 0
-	})
-	if _, err := c.try(1, g1, Proposal{Body: make([]byte, reserve.MaxFreeingBytes)}); !errors.Is(err, group.ErrOverloaded) {
+		if left := c.host(1).Health.reserve.ForGroups(); left > 0 && (applied == before || applied > burst) {
+			t.Fatalf("%d bytes are left for groups after %d commands, %d of them in the last burst: %v",
+				left, applied, applied-before, refusal)
+		}
+	}
+	if _, err := c.try(1, g1, Proposal{Body: body}); !errors.Is(err, group.ErrOverloaded) {
 		t.Errorf("a command beyond the reserve of groups: %v", err)
 	}
 	if !c.host(1).Health.reserve.TakesEntries(ident.Catalog) {
