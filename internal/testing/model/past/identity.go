@@ -21,7 +21,8 @@ func (r *runner) newsAround(w *rewinding, o *object, got picture, canceled bool)
 		return r.news(o, got.Log)
 	}
 	before := r.logBeforeRewind(o)
-	if now.blank() && continues && len(before) == 0 && (canceled || then.blank()) {
+	revived := len(then.log) > 0 && startsWith(got.Log, then.log) // only the rewind can have brought these entries back
+	if now.blank() && continues && len(before) == 0 && (canceled && !revived || then.blank()) {
 		return r.news(o, got.Log) // the object was created after the rewind, or the rewind has left it untouched
 	}
 	r.follow(o, before)

@@ -109,7 +109,7 @@ func (r *runner) resolve(w *interrupted, o *object, began int64, what string) (b
 	if w.targets[o] != nil {
 		then = r.outcome(w.rewinding, o, known)
 		// If the rewind empties the object, its whole old stream leads from there to the old contents.
-		after = r.leadsTo(then, got) && !hasOldChanges(got.Log[len(then.log):], known[len(known)-1].log)
+		after = r.leadsTo(then, got) && !r.hasOldChanges(got.Log[len(then.log):], known[len(known)-1].log)
 	}
 	switch {
 	case after:
@@ -132,9 +132,10 @@ func (r *runner) resolve(w *interrupted, o *object, began int64, what string) (b
 	return before, after
 }
 
-// hasOldChanges reports whether one of the entries was in the old stream already.
-func hasOldChanges(entries, old []entry) bool {
-	return slices.ContainsFunc(entries, func(e entry) bool { return slices.Contains(old, e) })
+// hasOldChanges reports whether one of the entries was in the old stream already. Timers do not count, since one that
+// fires again after the rewind may write the same entry.
+func (r *runner) hasOldChanges(entries, old []entry) bool {
+	return slices.ContainsFunc(entries, func(e entry) bool { return !r.ops[e.ID].Rings && slices.Contains(old, e) })
 }
 
 // probe returns an object after an empty command, which shows that it is not frozen. The command's entry has the timers, which no query shows.
