@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
@@ -111,6 +112,9 @@ func (v *Verdicts) Of(c *Claim) error {
 var (
 	// ErrUnavailable means that nobody can tell now whether a key is free.
 	ErrUnavailable = fmt.Errorf("%w", tables.ErrIndexNotReady)
+	// ErrUnread is ErrUnavailable because the leader's copy of the catalog is behind, as it is just after a restart.
+	// The leader refuses the call without answering it, and the caller's node sends it again.
+	ErrUnread = fmt.Errorf("the leader has not read the fleet's global indexes yet: %w", ErrUnavailable)
 	// ErrContended is ErrUnavailable because of a write that has not ended yet. The claimant waits for it, and runs again.
 	ErrContended = fmt.Errorf("another write is about to take or free a key of a global index: %w", ErrUnavailable)
 	// ErrSibling means that another object of the same transaction takes or frees the key.
@@ -137,6 +141,11 @@ func (*takenTwice) Unwrap() error { return ErrSibling }
 // Unavailable returns a verdict that matches ErrUnavailable.
 func Unavailable(index, why string) error {
 	return fmt.Errorf("global index %q: %s: %w", index, why, ErrUnavailable)
+}
+
+// Postponed returns the error for a call to an object that has left nothing behind. The caller's node sends it again.
+func Postponed(object string, why error) error {
+	return fmt.Errorf("group %q: %w", object, errortable.Errorf(errortable.ErrLocked, "%v", why))
 }
 
 // IsUnavailable reports whether a command has failed because of such a verdict.

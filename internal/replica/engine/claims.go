@@ -2,9 +2,7 @@ package engine
 
 import (
 	"context"
-	"fmt"
 
-	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
@@ -63,22 +61,29 @@ func (e *evaluation) claim(done *trial.Evaluation, cut uint64) {
 	})
 }
 
-// postponed returns the error with which the leader refuses an item instead of answering it, or nil. A command that has found an index unavailable goes back
-// to its caller's node, which tries again. Timers, messages and transactions have their own ways to wait.
+// postponed returns the error with which the leader refuses an item instead of answering it, or nil. A command that
+// has found an index unavailable goes back to its caller's node, which tries again. A transaction may hold locks
+// elsewhere, so it waits only for the leader to read the catalog. Timers and messages have their own ways to wait.
 func (e *evaluation) postponed(done *trial.Evaluation, item int) error {
 	if item >= done.Items {
 		return nil
 	}
-	err := done.Runs[done.Timers+item].Err
-	if it := &e.items[item]; !globalindex.IsUnavailable(err) || it.Kind != protocol.ItemCommand && protocol.KindOf(it) != protocol.RequestCommand {
+	it, err := &e.items[item], done.Runs[done.Timers+item].Err
+	if !done.AwaitsCatalog && !globalindex.IsUnavailable(err) {
 		return nil
 	}
-	return fmt.Errorf("group %q: %w", e.member.spec.Name, errortable.Errorf(errortable.ErrLocked, "%v", err))
+	switch request := (protocol.Request{Kind: protocol.KindOf(it)}); {
+	case done.AwaitsCatalog && request.Locks():
+		return globalindex.Postponed(e.member.spec.Name, globalindex.ErrUnread)
+	case globalindex.IsUnavailable(err) && (it.Kind == protocol.ItemCommand || request.Kind == protocol.RequestCommand):
+		return globalindex.Postponed(e.member.spec.Name, err)
+	}
+	return nil
 }
 
 // postpones reports whether postponed refuses any item, or any is contended.
 func (e *evaluation) postpones(done *trial.Evaluation) bool {
-	for i := 0; len(done.Runs) > 0 && i < done.Items; i++ {
+	for i := 0; (len(done.Runs) > 0 || done.AwaitsCatalog) && i < done.Items; i++ {
 		if e.postponed(done, i) != nil {
 			return true
 		}
@@ -111,8 +116,7 @@ func (q *proposer) stepAside(e *evaluation, positions []int) {
 				p.Locked = true
 				m.host.Calls.offer(m.spec.Group, p)
 			} else {
-				p.Done(nil, fmt.Errorf("group %q: %w",
-					m.spec.Name, errortable.Errorf(errortable.ErrLocked, "%v", globalindex.ErrContended)))
+				p.Done(nil, globalindex.Postponed(m.spec.Name, globalindex.ErrContended))
 			}
 		}
 	}

@@ -46,6 +46,9 @@ func (s *State) Try(l trial.Leader, now int64, t typedef.Trial) (a typedef.Trial
 	e.open(data)
 	defer e.close()
 	defer e.MakesNoEntry()
+	if e.AwaitsCatalog && t.Mode == typedef.Try {
+		return a, nil, globalindex.Postponed(s.Name, globalindex.ErrUnread)
+	}
 	e.raiseRules(nil)
 	for _, st := range e.stages {
 		st.BeginTrial(t.Tracked())

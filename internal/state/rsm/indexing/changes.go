@@ -26,7 +26,7 @@ func (s *Stage) Changed(c tables.Change) error {
 		return nil
 	}
 	if !c.Rewinds && (s.isUnsure() || s.policy == nil && s.mustAdopt(s.fleet) && !s.Draft.IsTrial) {
-		return fmt.Errorf("the leader has not read the fleet's global indexes yet: %w", globalindex.ErrUnavailable)
+		return globalindex.ErrUnread
 	}
 	for i := 0; s.policy != nil && i < len(s.policy.Indexes); i++ {
 		if x := &s.policy.Indexes[i]; x.Table == c.Table {

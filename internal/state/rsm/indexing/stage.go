@@ -41,7 +41,7 @@ func (s *Stage) Open() {
 	}
 	s.policy, d.Inquire, d.HasKey = followed(&d.State, s.fleet), AnswerInside, hasKey
 	if len(s.declared) > 0 || s.policy != nil || s.mustAdopt(s.fleet) || s.isUnsure() {
-		d.Indexer = s
+		d.Indexer, d.AwaitsCatalog = s, s.fleet == nil && s.isUnsure()
 	}
 	// Another object may have given up a key after the backup has read it. A new object claims its first keys in the
 	// entry that adopts the policy.

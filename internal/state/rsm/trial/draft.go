@@ -30,6 +30,9 @@ type Evaluation struct {
 	Claims *globalindex.Claims
 	// Contended has the positions of the items that must wait for another write of a key. The entry must then be dropped.
 	Contended []int
+	// AwaitsCatalog says that the object cannot change until the leader knows its global indexes. It must not be locked
+	// either, since it cannot adopt them while it is.
+	AwaitsCatalog bool
 }
 
 // An ItemRun is what ran for one item of an entry.
