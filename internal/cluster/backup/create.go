@@ -32,6 +32,20 @@ var ErrGone = errors.New("the group has gone")
 // it changes g.
 type Source func(ctx context.Context, g *Group, use func(state io.Reader) error) error
 
+// A WholeState is a state that a Source has in memory. The backup takes its bytes without copying them.
+type WholeState struct{ bytes.Buffer }
+
+// NewWholeState returns a reader for a state, which the caller must not change afterwards.
+func NewWholeState(state []byte) *WholeState { return &WholeState{*bytes.NewBuffer(state)} }
+
+// readSmall returns the first smallState bytes of a state.
+func readSmall(state io.Reader) ([]byte, error) {
+	if whole, is := state.(*WholeState); is {
+		return whole.Next(smallState), nil
+	}
+	return io.ReadAll(io.LimitReader(state, smallState))
+}
+
 // A Job says which states a backup writes.
 type Job struct {
 	// Groups are those that may have changed. Index is 0, or the last index of a log that has not gone back in time since
@@ -71,7 +85,8 @@ func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted [
 	w.fewSums = j.Link
 	c := &creation{Job: j, exec: x, w: w, writing: scheduler.NewLock(), base: make(map[ident.GroupID]Entry)}
 	c.rows = rowsIn(j.Base)
-	var changed []Group
+	changed := make([]Group, 0, len(j.Groups))
+	w.entries = slices.Grow(w.entries, len(j.Groups)+len(j.Removed))
 	for _, g := range j.Groups {
 		e, had := known[g.ID]
 		delete(known, g.ID)
@@ -167,10 +182,12 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 	var unchanged bool
 	if err := c.Read(ctx, g, func(state io.Reader) (err error) {
 		*began = true
-		small, err = io.ReadAll(io.LimitReader(state, smallState))
+		small, err = readSmall(state)
 		if before := c.base[g.ID]; err == nil && before.Sum != "" && before.Index == g.Index {
 			sum := sha256.New()
-			_, err = io.Copy(sum, io.MultiReader(bytes.NewReader(small), state))
+			if sum.Write(small); len(small) == smallState {
+				_, err = io.Copy(sum, state)
+			}
 			unchanged = err == nil && sumOf(sum) == before.Sum
 		}
 		return err

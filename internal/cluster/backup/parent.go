@@ -133,7 +133,7 @@ func (p *Parent) Count(asked []Group, list []Entry, used, unused int) Totals {
 
 // Child returns the parent of the next link. list and unlisted are the results of Writer.Close and Job.Run.
 func Child(head Head, list, unlisted []Entry) *Parent {
-	return (&Parent{Head: head, Entries: slices.Concat(list, unlisted)}).Excerpt()
+	return (&Parent{Head: head, Entries: append(slices.Clip(list), unlisted...)}).Excerpt()
 }
 
 // FindProgram reads a backup and its ancestors, the newest first, until one has the program of the newest. It returns

@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -53,8 +54,13 @@ func Repeat(write func(accept func(view.Backup) error) error) (stored *view.Back
 var errLacksMore = errors.New("the next attempt lacked more groups")
 
 type held struct {
-	bytes []byte
-	may   func(bytes int) bool
+	blocks [][]byte
+	bytes  int
+	may    func(bytes int) bool
+}
+
+func (h *held) add(block []byte) {
+	h.blocks, h.bytes = append(h.blocks, slices.Clone(block)), h.bytes+len(block)
 }
 
 // Hold keeps all that follows the head in memory, until may returns false or the backup ends. Call it before the first group.
@@ -65,7 +71,8 @@ func (w *Writer) Rewind() bool {
 	if w.held == nil {
 		return false
 	}
-	w.held.bytes, w.written, w.number, w.group, w.entries = nil, int64(len(w.head)), 1, nil, nil
+	w.held.blocks, w.held.bytes = nil, 0
+	w.written, w.number, w.group, w.entries = int64(len(w.head)), 1, nil, nil
 	w.records.Reset()
 	w.sum.Reset()
 	w.sum.Write(w.head)
@@ -73,8 +80,8 @@ func (w *Writer) Rewind() bool {
 }
 
 func (w *Writer) release() {
-	if w.held != nil && len(w.held.bytes) > 0 && w.err == nil {
-		_, w.err = w.to.Write(w.held.bytes)
+	for i := 0; w.held != nil && i < len(w.held.blocks) && w.err == nil; i++ {
+		_, w.err = w.to.Write(w.held.blocks[i])
 	}
 	w.held = nil
 }

@@ -41,7 +41,7 @@ func (o *largeObject) set(count, size int) {
 }
 
 func (o *largeObject) state() *rowpatch.State {
-	head := snaphead.NewBuilder(snaphead.Fixed{Index: o.index, Rules: feature.Tables.Since(), RowsFollow: true})
+	head := snaphead.NewBuilder(nil, snaphead.Fixed{Index: o.index, Rules: feature.Tables.Since(), RowsFollow: true})
 	return &rowpatch.State{Head: head.Finish(), Rows: &o.rows, Machine: fmt.Append(nil, o.index)}
 }
 

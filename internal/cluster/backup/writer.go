@@ -32,6 +32,7 @@ type Writer struct {
 	number  uint32 // of the next block
 	records bytes.Buffer
 	packed  bytes.Buffer
+	text    bytes.Buffer // of one record
 	deflate *flate.Writer
 	err     error
 	head    []byte // the first line and the first block
@@ -88,17 +89,17 @@ func (w *Writer) send(b []byte) {
 	w.written += int64(len(b))
 	if w.held == nil {
 		_, w.err = w.to.Write(b)
-	} else if w.held.bytes = append(w.held.bytes, b...); !w.held.may(len(w.held.bytes)) {
+	} else if w.held.add(b); !w.held.may(w.held.bytes) {
 		w.release()
 	}
 }
 
 func (w *Writer) json(kind byte, v any) {
-	b, err := json.Marshal(v)
-	if err != nil && w.err == nil {
+	w.text.Reset()
+	if err := json.NewEncoder(&w.text).Encode(v); err != nil && w.err == nil {
 		w.err = fmt.Errorf("backup: %w", err)
 	}
-	w.record(kind, b)
+	w.record(kind, bytes.TrimSuffix(w.text.Bytes(), []byte("\n")))
 }
 
 func (w *Writer) record(kind byte, b []byte) {
@@ -106,7 +107,7 @@ func (w *Writer) record(kind byte, b []byte) {
 		w.err = fmt.Errorf("backup: a record has %d bytes, more than %d", len(b), maxRecord)
 	}
 	w.records.WriteByte(kind)
-	w.records.Write(binary.AppendUvarint(nil, uint64(len(b))))
+	w.records.Write(binary.AppendUvarint(w.records.AvailableBuffer(), uint64(len(b))))
 	w.records.Write(b)
 	if w.records.Len() >= fullBlock {
 		w.flush()
@@ -143,7 +144,7 @@ func (w *Writer) begin(g groupRecord) error {
 	}
 	w.group, w.size, w.crc = &g.Group, 0, 0
 	w.state.Reset()
-	w.json(kindGroup, g)
+	w.json(kindGroup, &g)
 	return w.err
 }
 
@@ -203,20 +204,39 @@ func (w *Writer) Close() ([]Entry, error) {
 		return nil, fmt.Errorf("backup: group %q has not ended", w.group.Name)
 	}
 	w.release()
-	slices.SortStableFunc(w.entries, func(a, b Entry) int { return cmp.Compare(a.Name, b.Name) })
-	for _, e := range w.entries {
-		for some := range slices.Chunk(w.storedSums(&e), maxState) {
+	sortByName(w.entries)
+	for i := range w.entries {
+		e := &w.entries[i]
+		for some := range slices.Chunk(w.storedSums(e), maxState) {
 			w.json(kindGroup, groupRecord{Group: Group{ID: e.ID}, Sums: some})
 		}
 	}
-	for _, e := range w.entries {
+	var e Entry
+	for _, e = range w.entries {
 		e.Chunks, e.Group.Unused = w.storedSums(&e).count(), e.unusedNames()
-		w.json(kindEntry, e)
+		w.json(kindEntry, &e)
 	}
 	w.flush()
 	w.json(kindEnd, end{Entries: len(w.entries), Bytes: w.written, SHA256: hex.EncodeToString(w.sum.Sum(nil)), Verdict: w.Verdict})
 	w.flush()
 	return w.entries, w.err
+}
+
+// sortByName is a stable sort. Entries are large, so it sorts their positions, and then moves each entry once.
+func sortByName(entries []Entry) {
+	order := make([]int, len(entries))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(entries[a].Name, entries[b].Name), a-b) })
+	for start := range order {
+		first, at := entries[start], start
+		for order[at] != start {
+			from := order[at]
+			entries[at], order[at], at = entries[from], at, from
+		}
+		entries[at], order[at] = first, at
+	}
 }
 
 func (w *Writer) storedSums(e *Entry) chunkSums {

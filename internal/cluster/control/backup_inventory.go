@@ -131,6 +131,7 @@ func (in *inventory) addChanged(changed catalog.ChangedRecords, restores catalog
 	in.counts, in.unused = changed.OfType, changed.UnusedOfType
 	delete(in.counts, globalindex.ShardType)
 	delete(in.unused, globalindex.ShardType)
+	in.job.Groups = make([]backup.Group, 0, len(changed.Groups))
 	for _, kept := range []bool{true, false} {
 		for _, g := range changed.Groups {
 			if isBackedUp(g) && kept == (g.Phase == catalog.Archived) {

@@ -22,7 +22,7 @@ type JournalRequest struct {
 	// Since has the positions of the parent. The answer is a journalAnswer.
 	Since *backup.Marks `msgpack:",omitempty"`
 	// Ends asks for the log ends of these groups.
-	Ends []ident.GroupID `msgpack:",omitempty"`
+	Ends packedGroups `msgpack:",omitempty"`
 	// Records asks for the keys in the journal of the catalog.
 	Records *recordsRequest `msgpack:",omitempty"`
 }
@@ -41,7 +41,7 @@ type journalAnswer struct {
 	Position backup.Position
 	// Steady says that Groups has all changes since the position in the request. Otherwise it has the uncommitted groups.
 	Steady bool
-	Groups []ident.GroupID
+	Groups packedGroups
 }
 
 // manyEnds is the number of groups beyond which a backup asks for the log ends of all, instead of naming them.
@@ -53,7 +53,7 @@ func (ctl *Backups) serveJournal(ctx context.Context, r *JournalRequest) (_ []by
 		if err == nil {
 			ends[noGroup] = ctl.processEnd()
 		}
-		return rpc.Encoded(ends, err)
+		return rpc.Encoded(packedEnds(ends), err)
 	}
 	if r.Records != nil {
 		var a recordsAnswer
@@ -134,6 +134,9 @@ func (ctl *Backups) changedRecords(
 			}
 		}
 	}
+	slices.Sort(others) // each member of a group has named it
+	others = slices.Compact(others)
+	keys = slices.Grow(keys, len(others))
 	for _, id := range others {
 		keys = append(keys, journal.Key{ID: uint64(id)})
 	}
@@ -152,12 +155,14 @@ func (ctl *Backups) logEndsOf(ctx context.Context, j *journals, groups []backup.
 		}
 		return ends
 	}
-	r := &JournalRequest{Ends: make([]ident.GroupID, len(groups))}
+	r := &JournalRequest{Ends: make(packedGroups, len(groups))}
 	for i := range groups {
 		r.Ends[i] = groups[i].ID
 	}
 	request := rpc.EncodeRequest(rpc.OpForward, Request{Journal: r})
-	rpc.AskAll(ctx, ctl.Client, j.nodes(), request, rpc.ServeTimeout, ends.take)
+	rpc.AskAll(ctx, ctl.Client, j.nodes(), request, rpc.ServeTimeout, func(node ident.NodeID, has packedEnds, err error) {
+		ends.take(node, has, err)
+	})
 	return ends
 }
 

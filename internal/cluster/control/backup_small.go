@@ -1,7 +1,6 @@
 package control
 
 import (
-	"bytes"
 	"context"
 	"sync"
 	"time"
@@ -44,9 +43,6 @@ type smallState struct {
 	Index    uint64   // 0 if it was saved for the cut
 	Body     []byte   // empty if it must be read as a stream
 }
-
-// A smallBody is a state to which the cut has been applied already.
-type smallBody struct{ *bytes.Reader }
 
 func (ctl *States) serveSmall(ctx context.Context, r *SmallRequest) (smallStates, error) {
 	if len(r.Wanted) > smallAtOnce {

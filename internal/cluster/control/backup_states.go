@@ -1,7 +1,6 @@
 package control
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -115,7 +114,7 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 		}
 		if small := s.readSmall(ctx, node, wantedState{Group: record.ID, Least: last}); len(small.Body) > 0 {
 			g.Index = small.Index
-			return use(smallBody{bytes.NewReader(small.Body)})
+			return use(backup.NewWholeState(small.Body))
 		}
 	}
 	if fromMembers(complete, readRequest{}, last) {

@@ -58,6 +58,7 @@ func (h *Directory) Appended(since uint64) (position uint64, groups []ident.Grou
 	position = max(j.period.Load(), 1)
 	j.period.Store(position + 1)
 	keys, known := j.groups.Since(since)
+	groups = make([]ident.GroupID, 0, len(keys))
 	for _, key := range keys {
 		groups = append(groups, ident.GroupID(key.ID))
 	}
@@ -99,13 +100,13 @@ func (h *Directory) Uncommitted(ctx context.Context) (groups []ident.GroupID, _ 
 
 // LogEndsOf is LogEnds for some groups.
 func (h *Directory) LogEndsOf(ctx context.Context, groups []ident.GroupID) (map[ident.GroupID]LogEnd, error) {
-	ends := make(map[ident.GroupID]LogEnd)
-	loaded := make(map[*eventLoop][]*member)
+	loaded, count := make(map[*eventLoop][]*member), 0
 	for _, g := range groups {
 		if m := h.member(g); m != nil {
-			loaded[m.loop] = append(loaded[m.loop], m)
+			loaded[m.loop], count = append(loaded[m.loop], m), count+1
 		}
 	}
+	ends := make(map[ident.GroupID]LogEnd, count)
 	for _, l := range h.loops {
 		if len(loaded[l]) == 0 {
 			continue
@@ -123,6 +124,9 @@ func (h *Directory) LogEndsOf(ctx context.Context, groups []ident.GroupID) (map[
 		}
 	}
 	for _, g := range groups { // after the event loops, as in LogEnds
+		if _, has := ends[g]; has {
+			continue
+		}
 		if _, u := h.find(g); u != nil && !u.Common.Changing {
 			ends[g] = unloadedLogEnd(&u.Numbers, u.Common)
 		}

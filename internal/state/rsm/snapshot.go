@@ -1,7 +1,6 @@
 package rsm
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -104,11 +103,15 @@ func (s *State) save() (saved []byte, savedRows *rows.Memory) {
 		}
 	}()
 	write, _, err := s.CaptureMachine(int(s.Rules))
-	b := bytes.NewBuffer(s.Head())
-	if err != nil || write(io.MultiWriter(&program.LimitedWriter{Left: backupcut.MaxSavedBytes}, b)) != nil {
+	if err == nil {
+		saved, err = s.HeadAnd(func(w io.Writer) error {
+			return write(io.MultiWriter(&program.LimitedWriter{Left: backupcut.MaxSavedBytes}, w))
+		})
+	}
+	if err != nil {
 		return nil, nil
 	}
-	return b.Bytes(), s.Object.FrozenRows()
+	return saved, s.Object.FrozenRows()
 }
 
 // RestoreStored is Restore for a snapshot whose rows may be on disk.

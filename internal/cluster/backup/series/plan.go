@@ -10,10 +10,10 @@ import (
 
 const (
 	// A new base begins when a chain has maxFiles, or when its increments have more than bytesPerBase times the
-	// size of its base and more than minBytes.
+	// size of its base and more than minBytes. A restore reads that much in seconds, and a base costs the callers more.
 	maxFiles     = 720
 	bytesPerBase = 3
-	minBytes     = 32 << 20
+	minBytes     = 256 << 20
 
 	// After runFiles increments, the next one is a summary: it is based on the file before them, and takes their place
 	// in the chain. A summary delays its point, so it is only made of increments that have at most runBytes.

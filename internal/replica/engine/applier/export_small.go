@@ -65,9 +65,10 @@ func (sn *Snapshots) encodeObject(cut uint64, limit int64) (SmallState, error) {
 	earlier := s.Cut
 	defer func() { s.Cut = earlier }()
 	s.Cut = nil
-	b := bytes.NewBuffer(s.Head())
-	err := safely("written", func() error { return s.WriteBody(b, sn.a.ReadableRules()) })
-	return SmallState{Index: s.Index, Body: b.Bytes()}, err
+	body, err := s.HeadAnd(func(w io.Writer) error {
+		return safely("written", func() error { return s.WriteBody(w, sn.a.ReadableRules()) })
+	})
+	return SmallState{Index: s.Index, Body: body}, err
 }
 
 // pendingBytes is about the size of a timer or an effect in a snapshot.

@@ -13,7 +13,7 @@ import (
 )
 
 func stateAt(index uint64, all *rows.Memory) *State {
-	head := snaphead.NewBuilder(snaphead.Fixed{Index: index, Rules: feature.Tables.Since(), RowsFollow: true})
+	head := snaphead.NewBuilder(nil, snaphead.Fixed{Index: index, Rules: feature.Tables.Since(), RowsFollow: true})
 	return &State{Head: head.Finish(), Rows: all.Pinned(), Machine: []byte{'m', byte(index)}}
 }
 

@@ -97,13 +97,13 @@ type Builder struct {
 	tagged bool
 }
 
-// NewBuilder begins a head.
-func NewBuilder(f Fixed) Builder {
+// NewBuilder begins a head in an empty buffer, which may be nil.
+func NewBuilder(buffer []byte, f Fixed) Builder {
 	version, tagged := byte(plainSnapshot), feature.TaggedSnapshots.In(f.Rules)
 	if tagged {
 		version = taggedSnapshot + binfmt.ByteOf(f.RowsFollow)
 	}
-	b := append(make([]byte, 0, 384), version)
+	b := append(buffer, version)
 	for _, v := range [...]uint64{f.Index, uint64(f.Time), f.Sealed, uint64(f.Rules)} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}

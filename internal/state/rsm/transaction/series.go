@@ -125,6 +125,9 @@ func Successors(l *ledger.Ledger) (ids []protocol.ID) {
 
 // AllPrepared yields the locks of the transactions that another group decides: that of Prepared, and then those of the Successors.
 func AllPrepared(l *ledger.Ledger) iter.Seq[Lock] {
+	if l.Holder() == (protocol.ID{}) { // each backup asks all busy objects, and a closure with a Lock is large
+		return func(func(Lock) bool) {}
+	}
 	holder, held := Prepared(l)
 	return withSuccessors(l, holder, held)
 }
