@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
+)
 
 func TestEffects(t *testing.T) {
 	for _, kind := range []string{"--consumer=false", "--consumer"} {
@@ -13,6 +17,7 @@ func TestEffects(t *testing.T) {
 }
 
 func TestBackfill(t *testing.T) {
+	integration.OnlyMore(t)
 	t.Parallel()
 	r := bench(t, "backfill", "--groups", "20", "--clients", "1", "--settle", "0", "--duration", "2s")
 	positive(t, r, "seconds", "groups")

@@ -128,6 +128,7 @@ func TestRestarts(t *testing.T) {
 }
 
 func TestCold(t *testing.T) {
+	integration.OnlyMore(t)
 	r := bench(t, "cold", "--groups", "30", "--active", "6", "--clients", "2", "--baseline=false", "--warmup", "100ms", "--duration", "300ms")
 	positive(t, r, "begun_per_s", "ops_per_s", "restart_s", "gap_max_s", "recover_s")
 }

@@ -73,6 +73,7 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 }
 
 func TestTheModelReachesRefuseAsOf(t *testing.T) {
+	integration.OnlyMore(t)
 	integration.Only(t)
 	t.Parallel()
 	missing := []string{"rollbacks of RefuseAsOf", "queries that another node's RefuseAsOf refuses"}

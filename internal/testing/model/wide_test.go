@@ -26,6 +26,9 @@ func TestEverySpecificationGetsLargeFleetsAndTheSharedFaults(t *testing.T) {
 		"functions": func(on rig.Target) driver.Runner { return functions.New(on, "mixed") },
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "sim" { // all specifications get their fleets and faults from the same rig
+				integration.OnlyMore(t)
+			}
 			missing := []string{
 				"fleets of 9 nodes", sim.FullDisks, sim.StaleCatalog, sim.ZonePause, sim.ClockStep, sim.LeaderChange,
 			}

@@ -248,6 +248,7 @@ func TestARowStoreThatDoesNotOpenIsRebuilt(t *testing.T) {
 }
 
 func TestARowStoreThatIsMissingIsRebuilt(t *testing.T) {
+	integration.OnlyMore(t)
 	expectRebuilt(t, func(s scanning) {
 		s.Stop(1)
 		s.Must(os.RemoveAll(s.Dirs[1] + "/rows"))
