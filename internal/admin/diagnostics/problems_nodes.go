@@ -2,6 +2,7 @@ package diagnostics
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -183,9 +184,20 @@ func (in *Inspector) joiningProblem(id ident.NodeID, name string) view.Problem {
 	if why != nil {
 		p.Reason += ": " + firstLine(why.Error())
 	}
-	if why != nil && !errors.Is(why, wire.ErrRefused) {
+	switch {
+	case isAboutCertificate(why):
+		p.Remedy = "check that each node's certificate is valid, names its advertised address, " +
+			"and is signed by an authority that the other nodes trust"
+	case why != nil && !errors.Is(why, wire.ErrRefused):
 		p.Remedy = "check that the nodes reach each other's advertised addresses in both directions, " +
 			"and that no firewall or wrong MTU is in the way"
 	}
 	return p
+}
+
+// isAboutCertificate reports whether this node has rejected a peer's certificate, or the peer has sent a TLS alert.
+func isAboutCertificate(err error) bool {
+	_, rejected := errors.AsType[*tls.CertificateVerificationError](err)
+	op, isOp := errors.AsType[*net.OpError](err)
+	return rejected || isOp && op.Op == "remote error"
 }

@@ -170,7 +170,7 @@ func TestANodeThatNeverBecomesActiveIsAProblem(t *testing.T) {
 		for {
 			s, err := n1.Status(t.Context())
 			if p, ok := problemOf(s, "node_joining"); ok && p.Thing == "n2" && strings.Contains(p.Reason, "certificate") {
-				if strings.Contains(p.Remedy, "firewall") {
+				if !strings.Contains(p.Remedy, "certificate") {
 					t.Errorf("the remedy blames the network for a refused certificate: %+v", p)
 				}
 				return
