@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -218,7 +217,6 @@ func (f *fleetRun) unnamedGroup(g *groupModel) {
 		f.rooms.gone(g.name)
 	}
 	if _, ended := f.catalog.machine.Ended(g.id); ended && f.tellers != nil && slices.Contains(f.tellers.names, n) {
-		// The planner keeps its replicas for 61 s, and the nodes then need a moment to delete them.
-		f.accountGoneBy = f.now + int64(66*time.Second)
+		f.accountGoneBy = f.now + int64(endedStay)
 	}
 }

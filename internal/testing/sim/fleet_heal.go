@@ -42,7 +42,7 @@ func (f *fleetRun) heal() {
 	if f.plan.Faults&Erase != 0 {
 		limit += 2 * time.Minute // for one that runs and the next, which wait for ended groups
 	}
-	well := f.runUntil(f.now+int64(limit), f.allWell) || f.runUntil(f.accountGoneBy, f.allWell)
+	well := f.runUntil(f.now+int64(limit), f.allWell) || f.awaitEndedAccount()
 	if !well && f.failure == nil {
 		f.unhealed("%s; %s", f.problemOf(), f.groupOf(f.catalog.id).describe())
 		return
@@ -53,6 +53,23 @@ func (f *fleetRun) heal() {
 	if f.failure == nil {
 		f.operate(limit)
 	}
+}
+
+// endedStay is how long an ended group has replicas: the planner keeps them for 61 s, and the nodes then need a moment.
+const endedStay = 66 * time.Second
+
+// awaitEndedAccount waits until all is well, or the last account that has ended must be gone. The planner that sees a
+// group end does not save how long it has waited, so the next one begins again. That is allowed once.
+func (f *fleetRun) awaitEndedAccount() bool {
+	if f.runUntil(f.accountGoneBy, f.allWell) {
+		return true
+	}
+	began := f.groupOf(f.catalog.id).ledSince
+	if f.failure != nil || began >= f.accountGoneBy || began < f.accountGoneBy-int64(endedStay) {
+		return false
+	}
+	f.result.Counts["ended accounts that outlast a planner"]++
+	return f.runUntil(began+int64(endedStay), f.allWell)
 }
 
 // keepActive activates every node that is not active, as its program or an operator would.
