@@ -185,7 +185,8 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 		small, err = readSmall(state)
 		if before := c.base[g.ID]; err == nil && before.Sum != "" && before.Index == g.Index {
 			sum := sha256.New()
-			if sum.Write(small); len(small) == smallState {
+			sum.Write(small)
+			if len(small) == smallState {
 				_, err = io.Copy(sum, state)
 			}
 			unchanged = err == nil && sumOf(sum) == before.Sum

@@ -89,7 +89,10 @@ func (w *Writer) send(b []byte) {
 	w.written += int64(len(b))
 	if w.held == nil {
 		_, w.err = w.to.Write(b)
-	} else if w.held.add(b); !w.held.may(w.held.bytes) {
+		return
+	}
+	w.held.add(b)
+	if !w.held.may(w.held.bytes) {
 		w.release()
 	}
 }

@@ -18,7 +18,8 @@ func TestSortByNameIsStable(t *testing.T) {
 		}
 		want := slices.Clone(entries)
 		slices.SortStableFunc(want, func(a, b Entry) int { return cmp.Compare(a.Name, b.Name) })
-		if sortByName(entries); !reflect.DeepEqual(entries, want) {
+		sortByName(entries)
+		if !reflect.DeepEqual(entries, want) {
 			t.Fatalf("got %v, want %v", entries, want)
 		}
 	}

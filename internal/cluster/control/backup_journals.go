@@ -134,8 +134,9 @@ func (ctl *Backups) changedRecords(
 			}
 		}
 	}
-	slices.Sort(others) // each member of a group has named it
-	others = slices.Compact(others)
+	others = slices.Clone(others)
+	slices.Sort(others)
+	others = slices.Compact(others) // each member of a group has named it
 	keys = slices.Grow(keys, len(others))
 	for _, id := range others {
 		keys = append(keys, journal.Key{ID: uint64(id)})

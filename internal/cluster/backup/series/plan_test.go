@@ -28,6 +28,7 @@ func TestChainsStayShort(t *testing.T) {
 		{"quiet, with costly summaries", 100 * mib, 10 << 10, true, 14, maxFiles + 1, 1},
 		{"large", 10_000 * mib, mib, false, 14, maxFiles + 1, 1},
 		{"busy", 100 * mib, 10 * mib, false, 320, 33, 1},
+		{"small and busy", 10 * mib, 10 * mib, false, 350, 28, 1},
 	} {
 		p := &plan{series: someSeries, interval: 10 * time.Second, window: 24 * time.Hour, listed: true}
 		files, began := make(map[string]File), make(map[string]int)
@@ -56,7 +57,8 @@ func TestChainsStayShort(t *testing.T) {
 			for id := task.file.ID; id != ""; id = files[id].Parent {
 				count, bytes = count+1, bytes+files[id].Size
 			}
-			if longest, written = max(longest, count), written+size; bytes > (1+bytesPerBase)*c.base+c.increment {
+			longest, written = max(longest, count), written+size
+			if bytes > c.base+max(bytesPerBase*c.base, minBytes)+c.increment {
 				t.Fatalf("%s: a restore reads %d bytes", c.name, bytes)
 			}
 		}
