@@ -132,10 +132,12 @@ func (r *runner) resolve(w *interrupted, o *object, began int64, what string) (b
 	return before, after
 }
 
-// hasOldChanges reports whether one of the entries was in the old stream already. Timers do not count, since one that
-// fires again after the rewind may write the same entry.
+// hasOldChanges reports whether one of the entries was in the old stream already. A timer's entry without a time
+// does not count, since the timer writes the same one if it fires again after the rewind.
 func (r *runner) hasOldChanges(entries, old []entry) bool {
-	return slices.ContainsFunc(entries, func(e entry) bool { return !r.ops[e.ID].Rings && slices.Contains(old, e) })
+	return slices.ContainsFunc(entries, func(e entry) bool {
+		return slices.Contains(old, e) && (!r.ops[e.ID].Rings || e.Time != 0)
+	})
 }
 
 // probe returns an object after an empty command, which shows that it is not frozen. The command's entry has the timers, which no query shows.
