@@ -113,7 +113,6 @@ var (
 	// ErrUnavailable means that nobody can tell now whether a key is free.
 	ErrUnavailable = fmt.Errorf("%w", tables.ErrIndexNotReady)
 	// ErrUnread is ErrUnavailable because the leader's copy of the catalog is behind, as it is just after a restart.
-	// The leader refuses the call without answering it, and the caller's node sends it again.
 	ErrUnread = fmt.Errorf("the leader has not read the fleet's global indexes yet: %w", ErrUnavailable)
 	// ErrContended is ErrUnavailable because of a write that has not ended yet. The claimant waits for it, and runs again.
 	ErrContended = fmt.Errorf("another write is about to take or free a key of a global index: %w", ErrUnavailable)
@@ -145,7 +144,11 @@ func Unavailable(index, why string) error {
 
 // Postponed returns the error for a call to an object that has left nothing behind. The caller's node sends it again.
 func Postponed(object string, why error) error {
-	return fmt.Errorf("group %q: %w", object, errortable.Errorf(errortable.ErrLocked, "%v", why))
+	reason := errortable.ErrLocked
+	if why == ErrUnread { // no other transaction is in the way, so a prepare need not give up early
+		reason = errortable.ErrOverloaded
+	}
+	return fmt.Errorf("group %q: %w", object, errortable.Errorf(reason, "%v", why))
 }
 
 // IsUnavailable reports whether a command has failed because of such a verdict.

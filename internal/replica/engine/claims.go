@@ -72,10 +72,10 @@ func (e *evaluation) postponed(done *trial.Evaluation, item int) error {
 	if !done.AwaitsCatalog && !globalindex.IsUnavailable(err) {
 		return nil
 	}
-	switch request := (protocol.Request{Kind: protocol.KindOf(it)}); {
-	case done.AwaitsCatalog && request.Locks():
+	switch kind := protocol.KindOf(it); {
+	case done.AwaitsCatalog && kind.Locks():
 		return globalindex.Postponed(e.member.spec.Name, globalindex.ErrUnread)
-	case globalindex.IsUnavailable(err) && (it.Kind == protocol.ItemCommand || request.Kind == protocol.RequestCommand):
+	case globalindex.IsUnavailable(err) && (it.Kind == protocol.ItemCommand || kind == protocol.RequestCommand):
 		return globalindex.Postponed(e.member.spec.Name, err)
 	}
 	return nil

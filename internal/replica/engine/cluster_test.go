@@ -51,6 +51,7 @@ type cluster struct {
 	loses        atomic.Pointer[func(*consensus.Message) bool] // which messages the network loses, nil for none
 	logged       syncBuffer                                    // the log lines of all hosts
 	beforeResume func(*Host)
+	indexes      Indexes
 	created      int64                                   // Spec.Created of new groups
 	sessions     map[ident.GroupID]*sessionclient.Client // see command
 }
@@ -102,7 +103,11 @@ func (c *cluster) start(id ident.NodeID) {
 	}
 	n.inbox, n.done = make(chan func(), 4096), make(chan struct{})
 	logger := slog.New(slog.NewTextHandler(io.MultiWriter(testWriter{c.t}, &c.logged), &slog.HandlerOptions{Level: slog.LevelWarn}))
-	host, err := NewHost(HostConfig{Node: id, Log: n.log, Store: n.store, Transport: n, Types: c.types, Logger: logger, Tick: 10 * time.Millisecond, Program: max(1, c.programs[id]), Rules: c.rules[id], MemberMemory: c.memory, StuckAfter: c.stuckAfter, Exec: setClock{scheduler.System, &n.wall}})
+	host, err := NewHost(HostConfig{
+		Node: id, Log: n.log, Store: n.store, Transport: n, Types: c.types, Logger: logger, Tick: 10 * time.Millisecond,
+		Program: max(1, c.programs[id]), Rules: c.rules[id], MemberMemory: c.memory, StuckAfter: c.stuckAfter,
+		Exec: setClock{scheduler.System, &n.wall}, Indexes: c.indexes,
+	})
 	if err != nil {
 		c.t.Fatal(err)
 	}

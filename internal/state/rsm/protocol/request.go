@@ -115,8 +115,11 @@ func DecodeRequest(b []byte) (Request, error) {
 func (r *Request) RunsCommand() bool { return r.Kind == RequestCommand || r.Kind == RequestDeliver }
 
 // Locks reports whether the request runs steps, and so needs the lock of an object.
-func (r *Request) Locks() bool {
-	return r.Kind == RequestBegin || r.Kind == RequestPrepare || r.Kind == RequestDirect || r.Kind == RequestVoted
+func (r *Request) Locks() bool { return r.Kind.Locks() }
+
+// Locks is Request.Locks.
+func (k RequestKind) Locks() bool {
+	return k == RequestBegin || k == RequestPrepare || k == RequestDirect || k == RequestVoted
 }
 
 // Expires returns the fleet's time at which the sender stops waiting for the lock, in ns since 1970, or 0. Only the
