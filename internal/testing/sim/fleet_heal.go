@@ -64,8 +64,11 @@ func (f *fleetRun) awaitEndedAccount() bool {
 	if f.runUntil(f.accountGoneBy, f.allWell) {
 		return true
 	}
+	if f.failure != nil || f.accountGoneBy == 0 {
+		return false
+	}
 	began := f.groupOf(f.catalog.id).ledSince
-	if f.failure != nil || began >= f.accountGoneBy || began < f.accountGoneBy-int64(endedStay) {
+	if began >= f.accountGoneBy || began < f.accountGoneBy-int64(endedStay) {
 		return false
 	}
 	f.result.Counts["ended accounts that outlast a planner"]++
