@@ -26,6 +26,9 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 	case node.State == placement.Active && !heard.Alive:
 		return placement.Suspect, "gossip does not hear it"
 	case node.State == placement.Suspect && heard.Alive:
+		if heard.Presumed { // it has become suspect since the hearing was taken
+			break
+		}
 		if trusted := heard.Since.Add(d.limits.TrustAfter); trusted.After(d.Now) {
 			d.wakeAt(trusted)
 			break

@@ -46,6 +46,8 @@ type Hearing struct {
 	Since time.Time // last change of Alive
 	// Silent says that the node's heartbeats have stopped, which shows a crash much sooner than gossip does.
 	Silent bool
+	// Presumed says that the node counts as alive only because gossip has had no time to hear it.
+	Presumed bool
 }
 
 // Decision is what to do now. Each part may fail: the next view shows the result.

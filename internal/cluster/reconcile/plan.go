@@ -194,7 +194,7 @@ func (r *Reconciler) hearing(c *catalog.Machine) map[ident.NodeID]planner.Hearin
 	nodes := c.Nodes()
 	for i := range nodes {
 		if r.Peers.Starting(&nodes[i]) {
-			out[nodes[i].ID] = planner.Hearing{Alive: true, Since: r.Exec.Now()}
+			out[nodes[i].ID] = planner.Hearing{Alive: true, Since: r.Exec.Now(), Presumed: true}
 		}
 	}
 	for _, m := range r.Peers.Gossip.Members() {
