@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 )
 
@@ -19,10 +20,12 @@ func TestAMemberWithAnUncommittedEntryIsNotLeftOnDisk(t *testing.T) {
 			c.add(g1, "great", drowsy(), 1, 2, 3)
 			c.command(g1, Proposal{Body: number(1)})
 			c.awaitUnloaded(g1, 1, 2, 3)
-			leader := c.leader(g1)
-			follower := leader%3 + 1
-			c.stop(follower%3 + 1)
-			c.stop(leader)
+			follower := ident.NodeID(1) // a group may be unloaded without a leader, and elects none until it is called
+			if info, _ := c.host(follower).Directory.Info(g1); info.Role == consensus.Leader {
+				follower = 2
+			}
+			c.stop(3 - follower)
+			c.stop(3)
 			var last uint64
 			m, err := c.host(follower).loader.onMember(g1, func(m *member) {
 				term := m.core.Term() + 1
