@@ -202,22 +202,19 @@ func (b *continuous) compare(ctx context.Context) error {
 	type rates struct{ with, without float64 }
 	all := make([]rates, b.rounds)
 	wait := func() error { return sleep(ctx, b.round) }
-	pause := func(paused bool) error {
-		_, err := askAll[bool](ctx, b.nodes, "PauseBackups", func(int) any { return paused })
-		return err
-	}
 	for i := range all {
 		var err error
 		if err = b.awaitPoints(ctx, 1); err == nil {
 			all[i].with, err = b.callsWhile(ctx, "with", wait)
 		}
-		if err == nil { // one more increment is made, and then waits for the store
-			err = cmp.Or(pause(true), sleep(ctx, b.interval+b.Warmup))
+		if err == nil {
+			err = cmp.Or(b.pause(ctx), sleep(ctx, b.Warmup))
 		}
 		if err == nil {
 			all[i].without, err = b.callsWhile(ctx, "without", wait)
 		}
-		if err = cmp.Or(err, pause(false)); err != nil {
+		_, resumed := b.setPaused(ctx, false)
+		if err = cmp.Or(err, resumed); err != nil {
 			return err
 		}
 		b.nodes.say("%.0f calls a second with backups, and %.0f without", all[i].with, all[i].without)
@@ -226,6 +223,24 @@ func (b *continuous) compare(ctx context.Context) error {
 	median := all[len(all)/2]
 	b.WithPerS, b.WithoutPerS, b.Ratio = median.with, median.without, median.with/max(median.without, 1)
 	return nil
+}
+
+// pause returns when the writer has made one more increment, which then waits for the store.
+func (b *continuous) pause(ctx context.Context) error {
+	for {
+		waits, err := b.setPaused(ctx, true)
+		if waits || err != nil {
+			return err
+		}
+		if err := sleep(ctx, 100*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
+
+func (b *continuous) setPaused(ctx context.Context, paused bool) (waits bool, _ error) {
+	all, err := askAll[bool](ctx, b.nodes, "PauseBackups", func(int) any { return paused })
+	return slices.Contains(all, true), err
 }
 
 // callsWhile returns the calls a second that succeed until f returns. Profiles have the name of the phase.

@@ -34,6 +34,7 @@ type gatedStore struct{ series.Dir }
 
 func (s gatedStore) Write(ctx context.Context, name string, write func(io.Writer) error) error {
 	for continuing.paused.Load() {
+		continuing.waits.Store(true)
 		if err := sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
@@ -99,6 +100,7 @@ func subscriberName(i int) string { return "subscriber/" + strconv.Itoa(i) }
 // continuing is what a child keeps between the calls of continuous.
 var continuing struct {
 	paused  atomic.Bool
+	waits   atomic.Bool // a file has reached the closed store
 	drive   *drive
 	callers sync.WaitGroup
 	calls   atomic.Int64
@@ -167,8 +169,11 @@ func (c *child) ContinuousCalls(_ bool, t *Turns) error {
 	return nil
 }
 
-// PauseBackups closes or opens the gatedStore.
-func (c *child) PauseBackups(paused bool, _ *bool) error {
-	continuing.paused.Store(paused)
+// PauseBackups closes or opens the gatedStore, and reports whether a file waits for it.
+func (c *child) PauseBackups(paused bool, waits *bool) error {
+	if !continuing.paused.Swap(paused) {
+		continuing.waits.Store(false)
+	}
+	*waits = continuing.waits.Load()
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 const (
 	// parallelReads is how many states are read at once. It is low, so that callers of the groups notice nothing.
 	parallelReads = 8
-	// parallelLinkReads is higher, so that the Source can fetch small states in batches.
+	// parallelLinkReads is higher, because a point is late while its groups wait for disks or leaders.
 	parallelLinkReads = 128
 	// smallState is the size up to which states wait in memory. Larger ones are copied while they are read, one at a time.
 	smallState = 1 << 20
@@ -32,20 +32,6 @@ var ErrGone = errors.New("the group has gone")
 // it changes g.
 type Source func(ctx context.Context, g *Group, use func(state io.Reader) error) error
 
-// A WholeState is a state that a Source has in memory. The backup takes its bytes without copying them.
-type WholeState struct{ bytes.Buffer }
-
-// NewWholeState returns a reader for a state, which the caller must not change afterwards.
-func NewWholeState(state []byte) *WholeState { return &WholeState{*bytes.NewBuffer(state)} }
-
-// readSmall returns the first smallState bytes of a state.
-func readSmall(state io.Reader) ([]byte, error) {
-	if whole, is := state.(*WholeState); is {
-		return whole.Next(smallState), nil
-	}
-	return io.ReadAll(io.LimitReader(state, smallState))
-}
-
 // A Job says which states a backup writes.
 type Job struct {
 	// Groups are those that may have changed. Index is 0, or the last index of a log that has not gone back in time since
@@ -55,6 +41,8 @@ type Job struct {
 	// Base has what is known of the list of the base. It may lack any group, which is then written in full.
 	Base []Entry
 	Read Source
+	// ReadBatch is asked before Read, and may be nil.
+	ReadBatch BatchSource
 
 	// Sparse says that the groups outside of Groups are unchanged, except for those in Removed. Otherwise they are gone.
 	Sparse  bool
@@ -85,13 +73,14 @@ func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted [
 	w.fewSums = j.Link
 	c := &creation{Job: j, exec: x, w: w, writing: scheduler.NewLock(), base: make(map[ident.GroupID]Entry)}
 	c.rows = rowsIn(j.Base)
-	changed := make([]Group, 0, len(j.Groups))
+	changed := make([]*Group, 0, len(j.Groups))
 	w.entries = slices.Grow(w.entries, len(j.Groups)+len(j.Removed))
-	for _, g := range j.Groups {
+	for i := range j.Groups {
+		g := &j.Groups[i]
 		e, had := known[g.ID]
 		delete(known, g.ID)
 		if had && !g.Kept && g.Index != 0 && g.Index == e.Index {
-			w.List(e.inBase(g))
+			w.List(e.inBase(*g))
 		} else {
 			changed = append(changed, g)
 			if had && !g.Kept {
@@ -115,7 +104,7 @@ func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted [
 		}
 	}
 	// Kept states come first, because earlier releases can restore them only while no group has their names.
-	first := slices.IndexFunc(changed, func(g Group) bool { return !g.Kept })
+	first := slices.IndexFunc(changed, func(g *Group) bool { return !g.Kept })
 	if first < 0 {
 		first = len(changed)
 	}
@@ -123,8 +112,12 @@ func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted [
 	if j.Link {
 		parallel = parallelLinkReads
 	}
-	for _, part := range [][]Group{changed[:first], changed[first:]} {
-		if err := x.Each(len(part), parallel, func(i int) error { return c.add(ctx, part[i]) }); err != nil {
+	for _, part := range [][]*Group{changed[:first], changed[first:]} {
+		rest, err := c.addSmall(ctx, part)
+		if err == nil {
+			err = x.Each(len(rest), parallel, func(i int) error { return c.add(ctx, *rest[i]) })
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -182,8 +175,8 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 	var unchanged bool
 	if err := c.Read(ctx, g, func(state io.Reader) (err error) {
 		*began = true
-		small, err = readSmall(state)
-		if before := c.base[g.ID]; err == nil && before.Sum != "" && before.Index == g.Index {
+		small, err = io.ReadAll(io.LimitReader(state, smallState))
+		if before, comparable := c.comparableBase(g); err == nil && comparable {
 			sum := sha256.New()
 			sum.Write(small)
 			if len(small) == smallState {
@@ -208,6 +201,12 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 	}
 	// It is read again, since it may have waited for long.
 	return c.Read(ctx, g, func(state io.Reader) error { return c.writeLarge(g, state) })
+}
+
+// comparableBase returns a group's entry in the base, if a hash can show that the state is the same.
+func (c *creation) comparableBase(g *Group) (Entry, bool) {
+	before := c.base[g.ID]
+	return before, before.Sum != "" && before.Index == g.Index
 }
 
 // writeLarge writes a large state, or the chunks of it that the base lacks.

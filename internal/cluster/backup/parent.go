@@ -101,10 +101,6 @@ func (p *Parent) WriteExcerpt(to io.Writer) error {
 // a removed one as having had none.
 func (p *Parent) Count(asked []Group, list []Entry, used, unused int) Totals {
 	t := Totals{Groups: used + unused - len(asked), Unchanged: used - len(asked)}
-	wasAsked := make(map[ident.GroupID]bool, len(asked))
-	for i := range asked {
-		wasAsked[asked[i].ID] = true
-	}
 	if before := p.Head.Verdict.Totals; before != nil {
 		t.Bytes = before.Bytes
 	}
@@ -112,7 +108,9 @@ func (p *Parent) Count(asked []Group, list []Entry, used, unused int) Totals {
 	for _, e := range p.Entries {
 		known[e.ID] = e.Bytes
 	}
-	for _, e := range list {
+	inBase := make(map[ident.GroupID]bool)
+	for i := range list {
+		e := &list[i]
 		if e.Place == Unused || e.Place == Hidden {
 			continue
 		}
@@ -121,10 +119,15 @@ func (p *Parent) Count(asked []Group, list []Entry, used, unused int) Totals {
 			before = e.Bytes
 		}
 		t.Bytes += e.Bytes - before
-		if e.Place == InBase && wasAsked[e.ID] {
-			t.Unchanged++
+		if e.Place == InBase {
+			inBase[e.ID] = true
+		} else if e.hasState() {
 			t.Groups++
-		} else if e.Place != InBase && e.hasState() {
+		}
+	}
+	for i := range asked {
+		if inBase[asked[i].ID] {
+			t.Unchanged++
 			t.Groups++
 		}
 	}

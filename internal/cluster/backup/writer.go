@@ -3,7 +3,6 @@ package backup
 import (
 	"bytes"
 	"cmp"
-	"compress/flate"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -14,6 +13,8 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+
+	"github.com/klauspost/compress/flate" // twice as fast as that of the standard library
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -40,7 +41,8 @@ type Writer struct {
 	// fewSums leaves out the sums of chunks that a restore does not need, see Job.Link.
 	fewSums bool
 
-	group   *Group // that is open
+	group   *Group      // that is open
+	opened  groupRecord // has the memory of group
 	size    int64
 	crc     uint32
 	state   hash.Hash
@@ -145,9 +147,10 @@ func (w *Writer) begin(g groupRecord) error {
 	if w.group != nil {
 		return fmt.Errorf("backup: group %q has not ended", w.group.Name)
 	}
-	w.group, w.size, w.crc = &g.Group, 0, 0
+	w.opened = g
+	w.group, w.size, w.crc = &w.opened.Group, 0, 0
 	w.state.Reset()
-	w.json(kindGroup, &g)
+	w.json(kindGroup, &w.opened)
 	return w.err
 }
 

@@ -233,6 +233,7 @@ func (ctl *Backups) writeGroups(
 		source.hurry()
 	}
 	b.inventory, in.job.Read = in, in.marking(sourceOf(source))
+	in.job.ReadBatch = (&batches{states: source, inventory: in, failures: make(map[ident.NodeID]int)}).read
 	if b.unlisted, err = in.job.Run(ctx, ctl.Exec, b.out); err != nil {
 		return nil, err
 	}

@@ -128,12 +128,6 @@ func (s *states) atCut(number uint64) backup.Source {
 		}
 		id, lost := g.ID, false
 		err := s.read(ctx, g, func(present io.Reader) error {
-			if small, isSmall := present.(*backup.WholeState); isSmall { // the cut has been applied to it already
-				if err := s.pace(ctx, small.Len()); err != nil {
-					return err
-				}
-				return use(small)
-			}
 			paced := &pacedState{ctx: ctx, ctl: s.States, state: present}
 			state, saved, newest, err := backupcut.AtCut(paced, number)
 			if s.Clock.RaiseCut(newest); err != nil {

@@ -88,7 +88,7 @@ func (ctl *Backups) takeInventory(ctx context.Context, b *backupRun, nodes []ide
 	if j != nil {
 		in.marks.Journals = j.confirmed(in.ends)
 	}
-	in.setIndexes(&b.on.Head)
+	in.setIndexes(b.on)
 	return in, nil
 }
 
@@ -175,35 +175,43 @@ func (u *unusedRecords) add(one catalog.Listed) {
 // setIndexes lets the backup skip the groups that are at the same index as in the parent. A data directory can go back
 // in time between two processes, and then an index can stand for another state. So most members must have run since
 // then.
-func (in *inventory) setIndexes(parent *backup.Head) {
-	steady := in.ends.of(parent.Boots())
+func (in *inventory) setIndexes(parent *backup.Parent) {
+	steady := in.ends.of(parent.Head.Boots())
+	listed := make(map[ident.GroupID]bool, len(parent.Entries))
+	for i := range parent.Entries {
+		listed[parent.Entries[i].ID] = true
+	}
 	for i := range in.job.Groups {
 		g := &in.job.Groups[i]
+		if !listed[g.ID] {
+			continue
+		}
 		if record, ok := in.table.GroupByID(g.ID); ok && lastIndex(record, steady) != 0 {
 			g.Index = lastIndex(record, in.ends)
-			g.Unsettled = in.isUnsettled(g)
+			g.Unsettled = in.isUnsettled(record, g.Index)
 		}
 	}
 }
 
-// isUnsettled reports whether the next backup must read a group whose state has g.Index.
-func (in *inventory) isUnsettled(g *backup.Group) bool {
+// isUnsettled reports whether the next backup must read a group whose state has an index. record is nil if the group
+// is gone.
+func (in *inventory) isUnsettled(record *catalog.Group, index uint64) bool {
 	if in.marks == nil {
 		return false
 	}
-	record, ok := in.table.GroupByID(g.ID)
-	if !ok {
+	if record == nil {
 		return true
 	}
 	least := settledFrom(record, in.ends, in.marks)
-	return least == 0 || g.Index < least
+	return least == 0 || index < least
 }
 
 // marking lets a source say of each state whether it is settled.
 func (in *inventory) marking(read backup.Source) backup.Source {
 	return func(ctx context.Context, g *backup.Group, use func(io.Reader) error) error {
 		return read(ctx, g, func(state io.Reader) error {
-			g.Unsettled = in.isUnsettled(g)
+			record, _ := in.table.GroupByID(g.ID)
+			g.Unsettled = in.isUnsettled(record, g.Index)
 			return use(state)
 		})
 	}

@@ -134,14 +134,7 @@ func (ctl *Backups) changedRecords(
 			}
 		}
 	}
-	others = slices.Clone(others)
-	slices.Sort(others)
-	others = slices.Compact(others) // each member of a group has named it
-	keys = slices.Grow(keys, len(others))
-	for _, id := range others {
-		keys = append(keys, journal.Key{ID: uint64(id)})
-	}
-	return c.ChangedSince(since, keys)
+	return c.ChangedSince(since, keys, others)
 }
 
 // logEndsOf is logEnds for some groups, and the nodes with positions.

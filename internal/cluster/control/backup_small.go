@@ -1,181 +1,139 @@
 package control
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"sync"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/bufpool"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
-// Most states are small, and a stream for each would cost far more than the state. So a backup first asks for many of
-// them in one request. This is only a shortcut: after any failure, it reads the state as a stream and gets the reason.
+// Most states are small, and a stream for each would cost far more than the state. So a backup first asks a node for
+// many of them in one request. This file has the node's side, and backup_batch.go has that of the backup.
 
 const (
-	smallBytes    = 64 << 10
-	smallAtOnce   = 64
-	smallAnswer   = 1 << 20 // the answers to calls wait behind it
+	// smallBytes is about the size of the largest state in an answer.
+	smallBytes = 64 << 10
+	// smallAnswer is the size from which an answer takes no further states. The answers to calls wait behind it.
+	smallAnswer = 512 << 10
+	// parallelSmall is how many reads of one request wait for a disk or for a busy member.
 	parallelSmall = 8
-	smallTimeout  = time.Second
+	// smallTimeout limits one such read, and also the time in which a request begins them.
+	smallTimeout = time.Second
 )
 
 // SmallRequest asks a node for the states of some of its members, as they belong into the backup with a cut.
+//
+//	answer = boot (position index body)*
+//
+// Numbers are varints, and position refers to Groups. The index is 0 for a state that was saved for the cut. The body
+// is empty if the node cannot provide the state. An answer that is full or late leaves out groups, but never all.
 type SmallRequest struct {
 	Cut    uint64
-	Wanted []wantedState
+	Groups packedGroups
+	Least  []uint64 // for each group, the index that the member must have applied
 }
 
-type wantedState struct {
-	_msgpack struct{} `msgpack:",as_array"` //lint:ignore U1000 package msgpack reads the tag
-	Group    ident.GroupID
-	Least    uint64 // the index that the member must have applied
-}
-
-type smallStates struct {
-	Boot   uint64
-	States []smallState // in the order of the request
-}
-
-type smallState struct {
-	_msgpack struct{} `msgpack:",as_array"` //lint:ignore U1000 package msgpack reads the tag
-	Index    uint64   // 0 if it was saved for the cut
-	Body     []byte   // empty if it must be read as a stream
-}
-
-func (ctl *States) serveSmall(ctx context.Context, r *SmallRequest) (smallStates, error) {
-	if len(r.Wanted) > smallAtOnce {
-		return smallStates{}, rpc.ErrMalformedRequest
+// serveSmall returns an answer in a buffer, which the caller releases.
+func (ctl *States) serveSmall(ctx context.Context, r *SmallRequest) (*bufpool.Buffer, error) {
+	if len(r.Groups) > backup.BatchSize || len(r.Groups) != len(r.Least) {
+		return nil, rpc.ErrMalformedRequest
 	}
-	ctx, cancel := ctl.Exec.WithTimeout(ctx, smallTimeout)
-	defer cancel()
-	all := make([]smallState, len(r.Wanted))
-	_ = ctl.Exec.Each(len(all), parallelSmall, func(i int) error {
-		all[i] = ctl.readSmallHere(ctx, r.Cut, r.Wanted[i])
+	a := &smallAnswerer{States: ctl, request: r, out: bufpool.New(smallAnswer + 2*smallBytes)}
+	a.out.Bytes = binary.AppendUvarint(a.out.Bytes, ctl.Boot)
+	a.addWaiting(ctx, a.addIdle())
+	return a.out, nil
+}
+
+// answerSmall is serveSmall for another node.
+func (ctl *States) answerSmall(ctx context.Context, r *SmallRequest) ([]byte, error) {
+	answer, err := ctl.serveSmall(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Release()
+	return bytes.Clone(answer.Bytes), nil
+}
+
+// A smallAnswerer makes the answer to one request.
+type smallAnswerer struct {
+	*States
+	request *SmallRequest
+	mu      sync.Mutex
+	out     *bufpool.Buffer
+}
+
+// addIdle adds the states that need no waiting, and returns the positions of the others.
+func (a *smallAnswerer) addIdle() (waiting []int) {
+	var scratch bytes.Buffer
+	for at, g := range a.request.Groups {
+		if a.full() {
+			break
+		}
+		if a.Retired.Has(g) {
+			a.add(at, applier.SmallState{})
+		} else if s, done := a.Snapshots.ReadIdle(&scratch, g, a.request.Cut, smallBytes); done {
+			a.add(at, s)
+		} else {
+			waiting = append(waiting, at)
+		}
+	}
+	return waiting
+}
+
+func (a *smallAnswerer) addWaiting(ctx context.Context, waiting []int) {
+	until := a.Exec.Monotonic() + int64(smallTimeout)
+	_ = a.Exec.Each(len(waiting), parallelSmall, func(i int) error {
+		if a.full() || (i > 0 && a.Exec.Monotonic() > until) {
+			return nil
+		}
+		ctx, cancel := a.Exec.WithTimeout(ctx, smallTimeout) // a call of the object may hang
+		defer cancel()
+		s, err := a.Snapshots.ReadSmall(ctx, a.request.Groups[waiting[i]], a.request.Cut, smallBytes)
+		if err != nil {
+			s = applier.SmallState{}
+		}
+		a.add(waiting[i], s)
 		return nil
 	})
-	size := 0
-	for i := range all {
-		if size+len(all[i].Body) > smallAnswer {
-			all[i] = smallState{}
+}
+
+func (a *smallAnswerer) full() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.out.Bytes) >= smallAnswer
+}
+
+func (a *smallAnswerer) add(at int, s applier.SmallState) {
+	if s.Saved { // it has all that came before the cut, even if the member is behind
+		s.Index = 0
+	} else if s.Index < a.request.Least[at] {
+		s = applier.SmallState{}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.out.Bytes = binfmt.AppendBytes(binfmt.AppendNumbers(a.out.Bytes, uint64(at), s.Index), s.Body)
+}
+
+// parseSmall reads the answer to a request for so many groups. The states are parts of b.
+func parseSmall(b []byte, groups int) (boot uint64, states []backup.SmallState, _ error) {
+	r, seen := binfmt.Reader{Rest: b}, make([]bool, groups)
+	boot, states = r.Uvarint(), make([]backup.SmallState, 0, groups)
+	for len(r.Rest) > 0 && !r.Failed {
+		at := r.Uvarint()
+		if at >= uint64(groups) || seen[at] {
+			return 0, nil, rpc.ErrMalformedRequest
 		}
-		size += len(all[i].Body)
+		seen[at], states = true, append(states, backup.SmallState{At: int(at), Index: r.Uvarint(), Body: r.Next()})
 	}
-	return smallStates{ctl.Boot, all}, nil
-}
-
-func (ctl *States) readSmallHere(ctx context.Context, cut uint64, w wantedState) smallState {
-	if ctl.Retired.Has(w.Group) {
-		return smallState{}
+	if r.Failed || len(states) == 0 {
+		return 0, nil, rpc.ErrMalformedRequest
 	}
-	switch s, err := ctl.Snapshots.ReadSmall(ctx, w.Group, cut, smallBytes); {
-	case err != nil:
-	case s.Saved: // it has all that came before the cut, even if the member is behind
-		return smallState{Body: s.Body}
-	case s.Index >= w.Least:
-		return smallState{Index: s.Index, Body: s.Body}
-	}
-	return smallState{}
-}
-
-// smallReads gathers the reads of one backup. Each node gets one request at a time, with all reads that are waiting.
-type smallReads struct {
-	mu     sync.Mutex
-	queues map[ident.NodeID]*smallQueue
-}
-
-type smallQueue struct {
-	waiting []*smallRead
-	asking  bool
-	failed  bool // the node is not asked again. It may be frozen, or of a release that lacks the request
-}
-
-type smallRead struct {
-	wanted wantedState
-	done   chan struct{}
-	state  smallState // valid when done is closed
-}
-
-// readSmall returns the state of a group from its member on a node, or the zero value.
-func (s *states) readSmall(ctx context.Context, node ident.NodeID, w wantedState) smallState {
-	if node == s.ID {
-		ctx, cancel := s.Exec.WithTimeout(ctx, smallTimeout) // a call of the object may hang
-		defer cancel()
-		return s.readSmallHere(ctx, s.cut, w)
-	}
-	r := &smallRead{wanted: w, done: make(chan struct{})}
-	queued, first := s.small.add(node, r)
-	if !queued || (first && !s.Exec.Background(func(ctx context.Context) { s.askForSmall(ctx, node) })) {
-		return smallState{}
-	}
-	if _, err := scheduler.Await(ctx, s.Exec, r.done); err != nil {
-		return smallState{}
-	}
-	return r.state
-}
-
-// askForSmall returns when no read waits for the node any more.
-func (s *states) askForSmall(ctx context.Context, node ident.NodeID) {
-	for failed := false; ; {
-		reads := s.small.take(node, failed)
-		if len(reads) == 0 {
-			return
-		}
-		failed = failed || s.fetchSmall(ctx, node, reads) != nil
-		for _, r := range reads {
-			close(r.done)
-		}
-	}
-}
-
-func (s *states) fetchSmall(ctx context.Context, node ident.NodeID, reads []*smallRead) error {
-	request := SmallRequest{Cut: s.cut}
-	for _, r := range reads {
-		request.Wanted = append(request.Wanted, r.wanted)
-	}
-	encoded := rpc.EncodeRequest(rpc.OpForward, Request{Small: &request})
-	answer, err := rpc.Decoded[smallStates](s.Client.AskFor(ctx, node, encoded, 2*smallTimeout))
-	if err != nil {
-		return err
-	}
-	if len(answer.States) != len(reads) {
-		return rpc.ErrMalformedRequest
-	}
-	s.cuts.Heard(node, answer.Boot)
-	for i, r := range reads {
-		r.state = answer.States[i]
-	}
-	return nil
-}
-
-// add queues a read. If it is the first, the caller must begin to ask the node.
-func (s *smallReads) add(node ident.NodeID, r *smallRead) (queued, first bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.queues == nil {
-		s.queues = make(map[ident.NodeID]*smallQueue)
-	}
-	q := s.queues[node]
-	if q == nil {
-		q = new(smallQueue)
-		s.queues[node] = q
-	}
-	if q.failed {
-		return false, false
-	}
-	first = !q.asking
-	q.waiting, q.asking = append(q.waiting, r), true
-	return true, first
-}
-
-// take returns the reads for the next request.
-func (s *smallReads) take(node ident.NodeID, failed bool) []*smallRead {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	q := s.queues[node]
-	n := min(len(q.waiting), smallAtOnce)
-	reads := q.waiting[:n:n]
-	q.waiting, q.asking, q.failed = q.waiting[n:], n > 0, failed
-	return reads
+	return boot, states, nil
 }

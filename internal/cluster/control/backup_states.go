@@ -27,7 +27,6 @@ type states struct {
 	withoutCut atomics.Map  // see lostCut; by GroupID
 	cut        uint64       // its number, see atCut
 	metGone    atomic.Bool  // a group was removed before it was read
-	small      smallReads
 }
 
 // hurry gives each group without a leader only hurriedTimeout, as an increment needs.
@@ -107,17 +106,7 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 			}) == nil
 		})
 	}
-	complete, last := s.complete(record), lastIndex(record, s.ends)
-	for _, node := range complete {
-		if !s.Peers.Hears(node) {
-			continue
-		}
-		if small := s.readSmall(ctx, node, wantedState{Group: record.ID, Least: last}); len(small.Body) > 0 {
-			g.Index = small.Index
-			return use(backup.NewWholeState(small.Body))
-		}
-	}
-	if fromMembers(complete, readRequest{}, last) {
+	if fromMembers(s.complete(record), readRequest{}, lastIndex(record, s.ends)) {
 		return nil
 	}
 	if record.Phase == catalog.Archived && fromMembers(record.ConfiguredNodes(), readRequest{Closed: record.ClosedBy()}, 0) {

@@ -240,7 +240,7 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 			ctl.Cuts.serveLong(*r.Long)
 			return rpc.Encoded(true, nil)
 		case r.Small != nil:
-			return rpc.Encoded(ctl.States.serveSmall(ctx, r.Small))
+			return ctl.States.answerSmall(ctx, r.Small)
 		case r.Journal != nil:
 			return ctl.Backups.serveJournal(ctx, r.Journal)
 		case r.ShortTurn:

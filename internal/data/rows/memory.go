@@ -3,7 +3,6 @@ package rows
 import (
 	"bytes"
 	"iter"
-	"maps"
 	"slices"
 
 	"github.com/google/btree"
@@ -145,7 +144,17 @@ func (m *Memory) Scan(space string, r Range) iter.Seq2[[]byte, []byte] {
 }
 
 // Spaces implements Reader.
-func (m *Memory) Spaces() []string { return slices.Sorted(maps.Keys(m.spaces)) }
+func (m *Memory) Spaces() []string {
+	if len(m.spaces) == 0 {
+		return nil
+	}
+	names := make([]string, 0, len(m.spaces))
+	for name := range m.spaces {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}
 
 // Size implements Reader.
 func (m *Memory) Size(space string) Size {

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 )
 
 // A snapshot has the changes that lead from no rows to the present ones. It may mark an earlier version on the way, so two versions cost only their
@@ -30,9 +32,14 @@ const (
 	maxFrameBytes = 10 << 20 // the largest value is the old state of an object. Before cluster version 6, no frame has more than 8 MiB
 )
 
+// scratchBytes is enough for the frames of a small object, of which a backup writes very many.
+const scratchBytes = 4 << 10
+
 // Write writes a snapshot of the present rows, and of an earlier version unless that is nil.
 func Write(w io.Writer, earlier, present *Memory) error {
-	f := framer{w: w}
+	scratch := bufpool.New(scratchBytes)
+	defer scratch.Release()
+	f := framer{w: w, frame: scratch.Bytes}
 	f.difference(f.marked(earlier), present)
 	f.word(frameEnd)
 	return f.err
@@ -49,6 +56,7 @@ func WritePrefix(w io.Writer, earlier *Memory) error {
 type framer struct {
 	w     io.Writer
 	frame []byte
+	small [4]byte // for word
 	err   error
 }
 
@@ -80,6 +88,12 @@ func (f *framer) whole(space string, of *Memory) {
 	f.flush()
 }
 
+// fromMemory writes a space that has no layers below it.
+func (f *framer) fromMemory(space string, s *keySpace) {
+	treeOf(s).Ascend(func(at row) bool { return f.set(space, at.key, at.value()) })
+	f.flush()
+}
+
 func (f *framer) difference(from, to *Memory) {
 	onDisk := from.Disk() != nil || to.Disk() != nil // to look up each key there would take longer than to write all
 	for _, space := range from.Spaces() {
@@ -94,6 +108,10 @@ func (f *framer) difference(from, to *Memory) {
 		}
 		if onDisk {
 			f.whole(space, to)
+			continue
+		}
+		if from.spaces[space] == nil && !to.spaces[space].inherits {
+			f.fromMemory(space, to.spaces[space])
 			continue
 		}
 		for key := range from.Scan(space, Range{}) {
@@ -129,7 +147,7 @@ func (f *framer) flush() {
 	}
 }
 
-func (f *framer) word(n uint32) { f.write(binary.LittleEndian.AppendUint32(nil, n)) }
+func (f *framer) word(n uint32) { f.write(binary.LittleEndian.AppendUint32(f.small[:0], n)) }
 
 func (f *framer) write(b []byte) {
 	if f.err == nil {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -82,6 +83,18 @@ func (h *Snapshots) OpenOvertaken(g ident.GroupID, number uint64) io.ReadCloser 
 		return applier.OpenSaved(c)
 	}
 	return nil
+}
+
+// ReadIdle is ReadSmall for an object in memory that has nothing to do. It never waits, and is not done for any
+// other group. The body is in scratch.
+func (h *Snapshots) ReadIdle(
+	scratch *bytes.Buffer, g ident.GroupID, cut uint64, limit int64,
+) (_ applier.SmallState, done bool) {
+	m := h.member(g)
+	if m == nil || h.appliers.LongCut.Find(g, cut) != nil {
+		return applier.SmallState{}, false
+	}
+	return m.applier.Snapshots.EncodeIdle(scratch, cut, limit)
 }
 
 // ReadSmall returns the state of a group for the backup with a cut, if that has at most about limit bytes. An object in

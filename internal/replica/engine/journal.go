@@ -135,9 +135,9 @@ func (h *Directory) LogEndsOf(ctx context.Context, groups []ident.GroupID) (map[
 }
 
 func (m *member) logEnd() LogEnd {
-	s := m.core.Status()
+	term, _ := m.core.TermOf(m.core.Durable())
 	return LogEnd{
-		Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: s.Durable, DurableTerm: s.DurableTerm,
+		Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: m.core.Durable(), DurableTerm: term,
 		Member: m.spec.Member,
 	}
 }

@@ -90,7 +90,8 @@ func (h *Snapshots) openSnapshot(k store.Key) (applier.StateInfo, io.ReadCloser,
 	if err != nil {
 		return applier.StateInfo{}, nil, err
 	}
-	info, stream := applier.StateInfo{Index: s.Index, Term: s.Term, Size: s.Size}, bufio.NewReaderSize(body, 64<<10)
+	info := applier.StateInfo{Index: s.Index, Term: s.Term, Size: s.Size}
+	stream := bufio.NewReaderSize(body, int(min(s.Size, 64<<10))) // a backup opens very many small snapshots
 	if err := info.Describe(stream); err != nil {
 		return applier.StateInfo{}, nil, errors.Join(err, body.Close())
 	}

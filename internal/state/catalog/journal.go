@@ -77,9 +77,14 @@ type ChangedRecords struct {
 	UnusedOfType map[string]int
 }
 
-// ChangedSince returns the records that have changed after a position and those of some other keys. It returns
-// false if the changes are not known.
-func (m *Machine) ChangedSince(since Position, others []journal.Key) (r ChangedRecords, known bool) {
+// ChangedSince returns the records that have changed after a position, and those of some other keys and groups. It
+// returns false if the changes are not known.
+func (m *Machine) ChangedSince(
+	since Position, others []journal.Key, groups []ident.GroupID,
+) (r ChangedRecords, known bool) {
+	ids := slices.Clone(groups)
+	slices.Sort(ids) // most of the work is done before the lock
+	ids = slices.Compact(ids)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	keys, known := m.journaled(since, since.Index)
@@ -92,7 +97,6 @@ func (m *Machine) ChangedSince(since Position, others []journal.Key) (r ChangedR
 			add(r.OfType, name, -n)
 		}
 	}
-	var ids []ident.GroupID
 	var names []string
 	for _, key := range append(keys, others...) {
 		if key.ID != 0 {
@@ -103,6 +107,7 @@ func (m *Machine) ChangedSince(since Position, others []journal.Key) (r ChangedR
 	}
 	slices.Sort(ids)
 	slices.Sort(names)
+	r.Groups = make([]*Group, 0, len(ids))
 	for _, id := range slices.Compact(ids) {
 		if g, ok := m.groupWithID(id); ok {
 			r.Groups = append(r.Groups, g)

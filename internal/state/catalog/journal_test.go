@@ -15,20 +15,20 @@ func TestHazard489_TheJournalHasRecordsAndNames(t *testing.T) {
 	f.add("same", 1, 2, 3)
 	f.addUnused("used", "idle")
 	since := f.m.Seen()
-	if _, known := f.m.ChangedSince(since, nil); known || f.m.StartJournal() != since.Index {
+	if _, known := f.m.ChangedSince(since, nil, nil); known || f.m.StartJournal() != since.Index {
 		t.Fatal("the journal does not begin when it is started")
 	}
 	f.must(begin("used", 1, 2, 3))
 	f.addUnused("new")
 	f.must(&RemoveGroup{Name: "removed"})
 	f.load(&AddGroup{Name: "loading", Members: []ident.NodeID{1}})
-	r, known := f.m.ChangedSince(since, nil)
+	r, known := f.m.ChangedSince(since, nil, nil)
 	if !known || len(r.Groups) != 2 || r.Groups[0].Name != "used" || !slices.Equal(r.Gone, []ident.GroupID{removed.ID}) ||
 		len(r.Unused) != 1 || r.Unused[0].Name != "new" || !slices.Equal(r.NotUnused, []string{"used"}) ||
 		!maps.Equal(r.OfType, map[string]int{"counter": 4}) || !maps.Equal(r.UnusedOfType, map[string]int{"counter": 2}) {
 		t.Errorf("%+v", r)
 	}
-	if _, known := f.m.ChangedSince(Position{ident.Catalog.NextCatalog(1), since.Index}, nil); known {
+	if _, known := f.m.ChangedSince(Position{ident.Catalog.NextCatalog(1), since.Index}, nil, nil); known {
 		t.Error("the journal takes the index of another catalog for its own")
 	}
 	if _, known := f.m.Journaled(since, f.index+1); known {
@@ -44,7 +44,7 @@ func TestHazard489_TheJournalHasRecordsAndNames(t *testing.T) {
 	if err := behind.Restore(&snapshot); err != nil {
 		t.Fatal(err)
 	}
-	if _, known := behind.ChangedSince(since, nil); known {
+	if _, known := behind.ChangedSince(since, nil, nil); known {
 		t.Error("the journal knows the changes that a snapshot has brought")
 	}
 }

@@ -1,11 +1,13 @@
 package rsm
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
@@ -95,6 +97,9 @@ func (s *State) afterRows(write func(io.Writer) error) func(io.Writer) error {
 	}
 }
 
+// savedScratchBytes is the size up to which a saved state is made without garbage.
+const savedScratchBytes = 64 << 10
+
 // save returns a snapshot for a backup, and the rows that it leaves out. It returns nil if the machine cannot write one, or it is too large.
 func (s *State) save() (saved []byte, savedRows *rows.Memory) {
 	defer func() {
@@ -103,13 +108,18 @@ func (s *State) save() (saved []byte, savedRows *rows.Memory) {
 		}
 	}()
 	write, _, err := s.CaptureMachine(int(s.Rules))
-	if err == nil {
-		saved, err = s.HeadAnd(func(w io.Writer) error {
-			return write(io.MultiWriter(&program.LimitedWriter{Left: backupcut.MaxSavedBytes}, w))
-		})
-	}
 	if err != nil {
 		return nil, nil
+	}
+	scratch := bufpool.New(savedScratchBytes)
+	defer scratch.Release()
+	b := bytes.NewBuffer(scratch.Bytes)
+	s.WriteHead(b)
+	if write(io.MultiWriter(&program.LimitedWriter{Left: backupcut.MaxSavedBytes}, b)) != nil {
+		return nil, nil
+	}
+	if saved = b.Bytes(); b.Cap() == cap(scratch.Bytes) { // it has not outgrown the scratch memory
+		saved = bytes.Clone(saved)
 	}
 	return saved, s.Object.FrozenRows()
 }

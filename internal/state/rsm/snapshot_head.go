@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
@@ -49,26 +48,8 @@ var sections = [...]section{
 // Head encodes everything but the rows and the machine, which Capture writes.
 func (s *State) Head() []byte { return s.appendHead(make([]byte, 0, 384)) }
 
-// scratch has buffers in which small snapshots grow to their size.
-var scratch = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-// maxScratchBytes is the size of the largest buffer that is used again.
-const maxScratchBytes = 128 << 10
-
-// HeadAnd returns the head followed by what body writes, in one allocation.
-func (s *State) HeadAnd(body func(io.Writer) error) ([]byte, error) {
-	b := scratch.Get().(*bytes.Buffer)
-	b.Reset()
-	b.Write(s.appendHead(b.AvailableBuffer()))
-	if err := body(b); err != nil {
-		return nil, err
-	}
-	if b.Cap() > maxScratchBytes {
-		return b.Bytes(), nil
-	}
-	defer scratch.Put(b)
-	return bytes.Clone(b.Bytes()), nil
-}
+// WriteHead appends what Head returns.
+func (s *State) WriteHead(b *bytes.Buffer) { b.Write(s.appendHead(b.AvailableBuffer())) }
 
 func (s *State) appendHead(to []byte) []byte {
 	fixed := snaphead.Fixed{Index: s.Index, Time: s.Time, Sealed: s.Sealed, Rules: s.Rules, RowsFollow: s.hasRows()}

@@ -123,6 +123,9 @@ func (t *Effects) assign(e *Effect, object uint64) *Effect {
 
 // Ordered returns the pending effects, the oldest first.
 func (t *Effects) Ordered() []*Effect {
+	if len(t.byNumber) == 0 { // the iterator would allocate
+		return nil
+	}
 	return slices.SortedFunc(maps.Values(t.byNumber), func(a, b *Effect) int { return cmp.Compare(a.Position(), b.Position()) })
 }
 

@@ -33,7 +33,7 @@ var incrementMutants = []Mutant{
 	inIncrements("silent-member-settles-a-state", backupJournals,
 		"marked && ends[m.Node][g.ID].Member != m.ID", "marked && false", "./internal/cluster/control"),
 	inIncrements("saved-state-counts-as-settled", inventory,
-		"least == 0 || g.Index < least", "least == 0", "./fleet"),
+		"least == 0 || index < least", "least == 0", "./fleet"),
 	inIncrements("increment-trusts-a-minority-of-journals", inventory,
 		"slices.Concat(j.groups, doubtful,", "slices.Concat(j.groups,", "./fleet"),
 	inIncrements("increment-keeps-resumed-effects-paused", inventory,

@@ -34,7 +34,7 @@ func isStorage(err error) bool {
 
 // A spool keeps a file in memory. If the file outgrows it, the upload begins under the name that is known so far.
 type spool struct {
-	buffer bytes.Buffer
+	blocks [][]byte // one slice would be copied again and again as it grows
 	limit  int
 	budget int64
 	size   int64
@@ -52,17 +52,25 @@ func (s *spool) Write(b []byte) (int, error) {
 	case s.err != nil:
 	case s.stream != nil:
 		_, s.err = s.stream.Write(b)
-	case s.buffer.Len()+len(b) <= s.limit:
-		s.buffer.Write(b)
+	case s.size <= int64(s.limit):
+		s.blocks = append(s.blocks, bytes.Clone(b))
 	default:
 		s.stream = s.begin()
-		_, s.err = io.Copy(s.stream, io.MultiReader(&s.buffer, bytes.NewReader(b)))
-		s.buffer = bytes.Buffer{}
+		s.err, s.blocks = writeAll(s.stream, append(s.blocks, b)), nil
 	}
 	if s.err != nil {
 		return 0, s.err
 	}
 	return len(b), nil
+}
+
+func writeAll(to io.Writer, blocks [][]byte) error {
+	for _, b := range blocks {
+		if _, err := to.Write(b); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // stream begins an upload. The caller writes the content, and must call finish with the error of making it.
@@ -121,7 +129,7 @@ func (w *Writer) write(ctx context.Context, t *task, retrying func(error)) (o ou
 	if o.point.ID != "" {
 		o.file = o.point
 	}
-	return o, w.put(ctx, o.file.Name(), to.buffer.Bytes(), retrying)
+	return o, w.put(ctx, o.file.Name(), to.blocks, retrying)
 }
 
 func (w *Writer) encode(ctx context.Context, to io.Writer, t *task) (link backup.Link, err error) {
@@ -154,14 +162,11 @@ func flawOf(link *backup.Link, before, after Fleet) string {
 
 // put stores a file from memory. It repeats the upload for a while, because that costs the fleet nothing, whereas each
 // new increment would be larger than the last.
-func (w *Writer) put(ctx context.Context, name string, content []byte, retrying func(error)) error {
+func (w *Writer) put(ctx context.Context, name string, content [][]byte, retrying func(error)) error {
 	ctx, cancel := w.Exec.WithTimeout(ctx, grace/4)
 	defer cancel()
 	for pause := 250 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
-		err := w.Store.Write(ctx, name, func(to io.Writer) error {
-			_, err := to.Write(content)
-			return err
-		})
+		err := w.Store.Write(ctx, name, func(to io.Writer) error { return writeAll(to, content) })
 		if err == nil || errors.Is(err, fs.ErrExist) { // only an earlier attempt can have used the name
 			return nil
 		}

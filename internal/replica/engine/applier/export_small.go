@@ -22,42 +22,40 @@ func (sn *Snapshots) EncodeObject(ctx context.Context, cut uint64, limit int64) 
 	if err := sn.a.Busy(); err != nil {
 		return SmallState{}, err
 	}
-	if s, done, err := sn.encodeIdle(cut, limit); done {
-		return s, err
-	}
 	return Between(ctx, sn.a, func(*Worker) (SmallState, error) {
 		sn.a.guard.slot.Set(watchdog.Snapshot, nil, 0)
 		defer sn.a.guard.slot.Wait()
-		return sn.encodeObject(cut, limit)
+		return sn.encodeObject(new(bytes.Buffer), cut, limit)
 	})
 }
 
-// encodeIdle saves the trip to the apply worker if that has nothing to do, and no code of the program is needed.
-func (sn *Snapshots) encodeIdle(cut uint64, limit int64) (_ SmallState, done bool, _ error) {
+// EncodeIdle is EncodeObject without the trip to the apply worker. It is done only if the worker has nothing to do, no
+// code of the program is needed, and nothing fails. The body is in scratch.
+func (sn *Snapshots) EncodeIdle(scratch *bytes.Buffer, cut uint64, limit int64) (_ SmallState, done bool) {
 	a := sn.a
-	if !a.machineMu.TryLock() {
-		return SmallState{}, false, nil
+	if a.Busy() != nil || !a.machineMu.TryLock() {
+		return SmallState{}, false
 	}
 	defer a.machineMu.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.scheduled || a.stopped || len(a.queue) > 0 || !a.state.IsObject() || len(a.state.Object.Data()) == 0 {
-		return SmallState{}, false, nil
+		return SmallState{}, false
 	}
-	s, err := sn.encodeObject(cut, limit)
-	return s, true, err
+	scratch.Reset()
+	s, err := sn.encodeObject(scratch, cut, limit)
+	return s, err == nil
 }
 
 // encodeObject needs the state for itself.
-func (sn *Snapshots) encodeObject(cut uint64, limit int64) (SmallState, error) {
+func (sn *Snapshots) encodeObject(b *bytes.Buffer, cut uint64, limit int64) (SmallState, error) {
 	s := &sn.a.state
 	if err := sn.exportable(); err != nil || !sn.isSmallObject(limit) {
 		return SmallState{}, err
 	}
 	switch {
 	case s.Cut.Serves(cut):
-		var b bytes.Buffer
-		err := s.Cut.WriteSaved(&b)
+		err := s.Cut.WriteSaved(b)
 		return SmallState{Index: s.Index, Saved: true, Body: b.Bytes()}, err
 	case s.Cut.Number() >= cut:
 		return SmallState{}, nil
@@ -65,10 +63,9 @@ func (sn *Snapshots) encodeObject(cut uint64, limit int64) (SmallState, error) {
 	earlier := s.Cut
 	defer func() { s.Cut = earlier }()
 	s.Cut = nil
-	body, err := s.HeadAnd(func(w io.Writer) error {
-		return safely("written", func() error { return s.WriteBody(w, sn.a.ReadableRules()) })
-	})
-	return SmallState{Index: s.Index, Body: body}, err
+	s.WriteHead(b)
+	err := safely("written", func() error { return s.WriteBody(b, sn.a.ReadableRules()) })
+	return SmallState{Index: s.Index, Body: b.Bytes()}, err
 }
 
 // pendingBytes is about the size of a timer or an effect in a snapshot.

@@ -98,6 +98,9 @@ func (a *answers) outlast(now int64) bool {
 }
 
 func (a *answers) sortedIDs() []protocol.ID {
+	if len(a.byID) == 0 { // the iterator would allocate
+		return nil
+	}
 	return slices.SortedFunc(maps.Keys(a.byID), func(x, y protocol.ID) int { return bytes.Compare(x[:], y[:]) })
 }
 

@@ -36,17 +36,8 @@ func AppendPending(dst []byte, all *timers.Timers, effects *timers.Effects, rule
 		dst = binfmt.AppendStrings(binary.AppendUvarint(dst, uint64(len(all.Held()))), all.Held()...)
 	}
 	dst = binary.AppendUvarint(dst, uint64(all.Len()+all.NumFailed()))
-	for t := range all.Stored() {
-		dst = binfmt.AppendBytes(binfmt.AppendStrings(binary.AppendVarint(dst, t.At), t.Operation, t.Key), t.Command)
-		if long {
-			dst = binary.AppendUvarint(dst, t.Tries())
-		}
-		if version > 2 {
-			dst = logentry.AppendPeriod(append(dst, binfmt.ByteOf(t.Held)), t)
-		}
-		if version > 4 {
-			dst = logentry.AppendFailure(dst, t)
-		}
+	if all.Len()+all.NumFailed() > 0 { // the iterators would allocate
+		dst = appendTimers(dst, all, version, long)
 	}
 	if dst = binary.AppendUvarint(dst, effects.Last); version > 2 {
 		dst = binary.AppendUvarint(dst, effects.Object)
@@ -63,6 +54,22 @@ func AppendPending(dst []byte, all *timers.Timers, effects *timers.Effects, rule
 		}
 		if version > 4 {
 			dst = binary.AppendUvarint(dst, e.Object)
+		}
+	}
+	return dst
+}
+
+func appendTimers(dst []byte, all *timers.Timers, version byte, long bool) []byte {
+	for t := range all.Stored() {
+		dst = binfmt.AppendBytes(binfmt.AppendStrings(binary.AppendVarint(dst, t.At), t.Operation, t.Key), t.Command)
+		if long {
+			dst = binary.AppendUvarint(dst, t.Tries())
+		}
+		if version > 2 {
+			dst = logentry.AppendPeriod(append(dst, binfmt.ByteOf(t.Held)), t)
+		}
+		if version > 4 {
+			dst = logentry.AppendFailure(dst, t)
 		}
 	}
 	return dst

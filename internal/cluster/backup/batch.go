@@ -1,0 +1,91 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+)
+
+const (
+	// BatchSize is how many groups a BatchSource gets at most.
+	BatchSize = 512
+	// MaxBatches is how many batches a link reads at a time. Other backups read one after another.
+	MaxBatches = 8
+)
+
+// A BatchSource reads the small states of many groups, which costs much less than a Source for each. It may leave out
+// any group. It passes each state to use at most once, may call use concurrently, and returns the errors of use and ctx.
+type BatchSource func(ctx context.Context, groups []ident.GroupID, use func([]SmallState) error) error
+
+// A SmallState is what a BatchSource has read of one group.
+type SmallState struct {
+	At        int    // the group's position in the batch
+	Index     uint64 // see Group
+	Unsettled bool
+	Body      []byte // valid until use returns
+}
+
+// addSmall writes the groups that the BatchSource provides, and returns the others.
+func (c *creation) addSmall(ctx context.Context, groups []*Group) (rest []*Group, _ error) {
+	if c.ReadBatch == nil {
+		return groups, nil
+	}
+	var candidates []*Group
+	for _, g := range groups {
+		if c.rows[g.ID] == "" {
+			candidates = append(candidates, g)
+		} else { // its tables were large
+			rest = append(rest, g)
+		}
+	}
+	parallel := 1
+	if c.Link {
+		parallel = MaxBatches
+	}
+	batches := slices.Collect(slices.Chunk(candidates, BatchSize))
+	err := c.exec.Each(len(batches), parallel, func(i int) error { return c.addBatch(ctx, batches[i]) })
+	return append(rest, slices.DeleteFunc(candidates, func(g *Group) bool { return g == nil })...), err
+}
+
+// addBatch sets the groups that it has written to nil.
+func (c *creation) addBatch(ctx context.Context, batch []*Group) error {
+	ids := make([]ident.GroupID, len(batch))
+	for i, g := range batch {
+		ids[i] = g.ID
+	}
+	return c.ReadBatch(ctx, ids, func(states []SmallState) error {
+		if err := c.writing.Lock(ctx, c.exec); err != nil {
+			return err
+		}
+		defer c.writing.Unlock()
+		for _, s := range states {
+			g := *batch[s.At]
+			g.Index, g.Unsettled, batch[s.At] = s.Index, s.Unsettled, nil
+			if err := c.writeSmall(g, s.Body); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// writeSmall writes a state, or refers to the base if that has the same one.
+func (c *creation) writeSmall(g Group, state []byte) error {
+	if before, comparable := c.comparableBase(&g); comparable {
+		sum := sha256.New()
+		sum.Write(state)
+		if sumOf(sum) == before.Sum {
+			c.w.List(before.inBase(g))
+			return nil
+		}
+	}
+	if err := c.w.Begin(g); err != nil {
+		return err
+	}
+	if _, err := c.w.Write(state); err != nil {
+		return err
+	}
+	return c.w.End()
+}
