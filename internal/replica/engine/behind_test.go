@@ -15,8 +15,7 @@ func (c *cluster) useWithoutANode(config group.Config, lose func(ident.NodeID)) 
 	c.t.Helper()
 	c.add(g1, "sum", config, 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
-	c.awaitUnloaded(g1, 1, 2, 3)
-	leader = c.leader(g1)
+	leader = c.unloadedLeader(g1)
 	lost, other = leader%3+1, (leader+1)%3+1
 	lose(lost)
 	if _, err := c.try(leader, g1, Proposal{Body: number(1)}); err != nil {

@@ -19,8 +19,7 @@ import (
 func (c *cluster) idleGroup() (leader, a, b ident.NodeID) {
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
-	c.awaitUnloaded(g1, 1, 2, 3)
-	leader = c.leader(g1)
+	leader = c.unloadedLeader(g1)
 	return leader, leader%3 + 1, (leader+1)%3 + 1
 }
 

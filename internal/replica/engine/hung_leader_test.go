@@ -56,8 +56,7 @@ func TestHazard137_AHungNodeLosesItsSleepingGroups(t *testing.T) {
 	c.add(busy, "sum", quick, 2, 3, 1)
 	c.command(g1, Proposal{Body: number(5)})
 	c.command(busy, Proposal{Body: number(5)})
-	c.awaitUnloaded(g1, 1, 2, 3)
-	hung := c.leader(g1)
+	hung := c.unloadedLeader(g1)
 	if c.leader(busy) == hung {
 		t.Skip("an election has made one node lead both groups")
 	}

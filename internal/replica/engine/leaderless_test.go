@@ -166,8 +166,7 @@ func TestHazard71_TheOthersHearOfAFailedLeaderLater(t *testing.T) {
 	}
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
-	c.awaitUnloaded(g1, 1, 2, 3)
-	before := c.leader(g1)
+	before := c.unloadedLeader(g1)
 	failure := store.ErrCorrupt
 	stores[before].unreadable.Store(&failure)
 	c.cutOff(before, true)
@@ -282,8 +281,7 @@ func TestHazard125_ALeaderIsLostWhileAMemberIsLoaded(t *testing.T) {
 	}
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
-	c.awaitUnloaded(g1, 1, 2, 3)
-	dead := c.leader(g1)
+	dead := c.unloadedLeader(g1)
 	asked := dead%3 + 1
 	h, s := c.host(asked), stores[asked]
 	before := s.asked.Load()

@@ -101,8 +101,7 @@ func TestMembersLoadSideBySide(t *testing.T) {
 	config.UnloadAfter = 100 * time.Millisecond
 	c.add(g1, "text", config, 1, 2, 3)
 	must[group.None](t)(fill.Call(t.Context(), caller{c}, "g7", 2*durable.LongSnapshot))
-	c.awaitUnloaded(g1, 1, 2, 3)
-	leader := c.leader(g1)
+	leader := c.unloadedLeader(g1)
 	before := map[ident.NodeID]int64{}
 	for id := range c.nodes {
 		before[id] = c.host(id).Reports.MemberCounts().Loads

@@ -84,8 +84,7 @@ func TestHazard71_AGroupWhoseLeaderCannotBeLoadedElectsAnother(t *testing.T) {
 				}
 				c.add(g1, "sum", drowsy(), 1, 2, 3)
 				c.command(g1, Proposal{Body: number(5)})
-				c.awaitUnloaded(g1, 1, 2, 3)
-				before := c.leader(g1)
+				before := c.unloadedLeader(g1)
 				stores[before].unreadable.Store(&failure)
 				c.cutOff(before, cut)
 				if _, err := c.try(before, g1, Proposal{Body: number(1)}); err == nil {

@@ -22,6 +22,23 @@ func drowsy() group.Config {
 	return config
 }
 
+// unloadedLeader waits until the members on all nodes are unloaded, and returns their leader. A process that a busy
+// machine stalls for a second counts as lost, and an idle group then elects no leader until it is called.
+func (c *cluster) unloadedLeader(g ident.GroupID) (leader ident.NodeID) {
+	c.t.Helper()
+	c.eventually("the group is unloaded with a leader", func() bool {
+		c.awaitUnloaded(g, 1, 2, 3)
+		for leader = 1; leader <= 3; leader++ {
+			if info, _ := c.host(leader).Directory.Info(g); info.Role == consensus.Leader {
+				return true
+			}
+		}
+		c.host(1).loader.load(g, true, 0, func(error) {})
+		return false
+	})
+	return leader
+}
+
 func (c *cluster) awaitUnloaded(g ident.GroupID, on ...ident.NodeID) {
 	c.t.Helper()
 	c.eventually("all members are unloaded", func() bool {
@@ -40,8 +57,7 @@ func TestHazard70_AnUnloadedGroupGoesOn(t *testing.T) {
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	first := Proposal{ID: group.CommandID{Session: c.register(g1), Sequence: command(1, 0)}, Body: number(5)}
 	c.command(g1, first)
-	c.awaitUnloaded(g1, 1, 2, 3)
-	leader := c.leader(g1)
+	leader := c.unloadedLeader(g1)
 	before, _ := c.host(leader).Directory.Info(g1)
 
 	if b := c.command(g1, first); string(b) != string(number(5)) {
@@ -167,8 +183,7 @@ func TestHazard71_ACallElectsALeaderForAnUnloadedGroup(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
-	c.awaitUnloaded(g1, 1, 2, 3)
-	dead := c.leader(g1)
+	dead := c.unloadedLeader(g1)
 	c.stop(dead)
 	asked := dead%3 + 1
 	c.eventually("the others know that the leader is gone", func() bool {
@@ -191,8 +206,7 @@ func TestHazard71_AnUnloadedLeaderNeedsAQuorum(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
-	c.awaitUnloaded(g1, 1, 2, 3)
-	leader := c.leader(g1)
+	leader := c.unloadedLeader(g1)
 	h, others := c.host(leader), []ident.NodeID{leader%3 + 1, (leader+1)%3 + 1}
 	leads := func() bool {
 		info, _ := h.Directory.Info(g1)
