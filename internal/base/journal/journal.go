@@ -2,6 +2,8 @@
 // that changes often displaces no other, and each operation costs only as much as its result.
 package journal
 
+import "iter"
+
 // A Key is a number or a name.
 type Key struct {
 	ID   uint64 `msgpack:"i,omitempty"`
@@ -58,13 +60,15 @@ func (j *Journal) unlink(i int32) {
 // Floor returns the earliest time since which all changes are known.
 func (j *Journal) Floor() uint64 { return j.floor }
 
-// Since returns the keys that have changed after a time, the newest first, or false if they are not all known.
-func (j *Journal) Since(time uint64) (keys []Key, known bool) {
-	if time < j.floor {
-		return nil, false
-	}
-	for i := j.records[0].older; i != 0 && j.records[i].time > time; i = j.records[i].older {
-		keys = append(keys, j.records[i].key)
-	}
-	return keys, true
+// Since returns the keys that have changed after a time, the newest first, or false if they are not all known. Then the
+// sequence is empty. The journal must not change while it is read.
+func (j *Journal) Since(time uint64) (keys iter.Seq[Key], known bool) {
+	known = time >= j.floor
+	return func(yield func(Key) bool) {
+		for i := j.records[0].older; known && i != 0 && j.records[i].time > time; i = j.records[i].older {
+			if !yield(j.records[i].key) {
+				return
+			}
+		}
+	}, known
 }

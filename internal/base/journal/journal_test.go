@@ -24,7 +24,7 @@ func TestAJournalKnowsTheChangesThatFitIntoIt(t *testing.T) {
 				}
 			}
 			keys, known := j.Since(since)
-			for _, key := range keys {
+			for key := range keys {
 				got = append(got, key.ID)
 			}
 			slices.Sort(got)

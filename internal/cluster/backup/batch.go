@@ -16,7 +16,8 @@ const (
 )
 
 // A BatchSource reads the small states of many groups, which costs much less than a Source for each. It may leave out
-// any group. It passes each state to use at most once, may call use concurrently, and returns the errors of use and ctx.
+// any group. It passes each state to use at most once, may call use concurrently, and returns the errors of use
+// and ctx.
 type BatchSource func(ctx context.Context, groups []ident.GroupID, use func([]SmallState) error) error
 
 // A SmallState is what a BatchSource has read of one group.

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -80,13 +81,19 @@ func nextNodes(wanted []wantedState) map[ident.NodeID][]*wantedState {
 	return byNode
 }
 
-// readFrom asks a node until it has answered for all groups, or fails. The error is that of ctx or of use.
+// readFrom asks a node until it has answered for all groups, or fails. It repeats one request that times out. The
+// error is that of ctx or of use.
 func (b *batches) readFrom(
 	ctx context.Context, node ident.NodeID, wanted []*wantedState, use func([]backup.SmallState) error,
 ) error {
+	retried := false
 	for len(wanted) > 0 && b.mayAsk(node) {
 		answered, release, err := b.ask(ctx, node, wanted)
 		b.count(node, err)
+		if errors.Is(err, rpc.ErrNoAnswer) && !retried {
+			retried = true
+			continue
+		}
 		if err != nil {
 			return ctx.Err()
 		}

@@ -50,10 +50,10 @@ const manyEnds = 100_000
 func (ctl *Backups) serveJournal(ctx context.Context, r *JournalRequest) (_ []byte, err error) {
 	if len(r.Ends) > 0 {
 		ends, err := ctl.Directory.LogEndsOf(ctx, r.Ends)
-		if err == nil {
-			ends[noGroup] = ctl.processEnd()
+		if err != nil {
+			return nil, err
 		}
-		return rpc.Encoded(packedEnds(ends), err)
+		return rpc.Encoded(packEnds(ctl.processEnd(), r.Ends, ends), nil)
 	}
 	if r.Records != nil {
 		var a recordsAnswer

@@ -35,20 +35,32 @@ func (p *packedGroups) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// packedEnds has the log ends of one node.
+// packedEnds has the log ends of one node, as packEnds has written them.
 type packedEnds map[ident.GroupID]engine.LogEnd
 
 // endNumbers is how many varints one entry of packedEnds takes.
 const endNumbers = 9
 
-// MarshalBinary implements encoding.BinaryMarshaler.
-func (p packedEnds) MarshalBinary() ([]byte, error) {
-	b := binary.AppendUvarint(make([]byte, 0, 32*len(p)), uint64(len(p)))
-	for g, e := range p {
-		b = binfmt.AppendNumbers(b, uint64(g), e.Last, e.Config, e.Durable, e.DurableTerm, uint64(e.Member), e.Boot,
-			uint64(binfmt.ByteOf(e.Tail)), uint64(binfmt.ByteOf(e.Full)))
+// packEnds encodes the end of the process under noGroup, and the ends of some groups. It leaves out zero ends.
+func packEnds(process engine.LogEnd, groups []ident.GroupID, ends []engine.LogEnd) []byte {
+	count := 1
+	for _, e := range ends {
+		if e != (engine.LogEnd{}) {
+			count++
+		}
 	}
-	return b, nil
+	b := appendEnd(binary.AppendUvarint(make([]byte, 0, 16*count), uint64(count)), noGroup, process)
+	for i, e := range ends {
+		if e != (engine.LogEnd{}) {
+			b = appendEnd(b, groups[i], e)
+		}
+	}
+	return b
+}
+
+func appendEnd(b []byte, g ident.GroupID, e engine.LogEnd) []byte {
+	return binfmt.AppendNumbers(b, uint64(g), e.Last, e.Config, e.Durable, e.DurableTerm, uint64(e.Member), e.Boot,
+		uint64(binfmt.ByteOf(e.Tail)), uint64(binfmt.ByteOf(e.Full)))
 }
 
 // UnmarshalBinary implements encoding.BinaryUnmarshaler.

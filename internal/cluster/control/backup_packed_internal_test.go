@@ -1,12 +1,14 @@
 package control
 
 import (
+	"encoding/binary"
 	"maps"
 	"math"
 	"reflect"
 	"slices"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
@@ -20,8 +22,9 @@ func TestPackedEndsKeepEveryField(t *testing.T) {
 		} else {
 			field.SetUint(math.MaxUint64)
 		}
-		sent := packedEnds{noGroup: {}, math.MaxUint64: end}
-		if got, err := rpc.Decoded[packedEnds](rpc.Encoded(sent, nil)); err != nil || !maps.Equal(got, sent) {
+		packed := packEnds(engine.LogEnd{Boot: 1}, []ident.GroupID{7, math.MaxUint64}, []engine.LogEnd{{}, end})
+		sent := packedEnds{noGroup: {Boot: 1}, math.MaxUint64: end}
+		if got, err := rpc.Decoded[packedEnds](rpc.Encoded(packed, nil)); err != nil || !maps.Equal(got, sent) {
 			t.Errorf("sent %+v, got %+v: %v", sent, got, err)
 		}
 	}
@@ -41,7 +44,7 @@ func TestPackedGroupsTravelInRequests(t *testing.T) {
 }
 
 func FuzzPacked(f *testing.F) {
-	whole, _ := packedEnds{7: {Last: 300, Tail: true}}.MarshalBinary()
+	whole := packEnds(engine.LogEnd{}, []ident.GroupID{7}, []engine.LogEnd{{Last: 300, Tail: true}})
 	f.Add(whole)
 	f.Add(whole[:8])
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0x7f})
@@ -56,9 +59,34 @@ func FuzzPacked(f *testing.F) {
 		if ends.UnmarshalBinary(b) != nil {
 			return
 		}
-		encoded, _ := ends.MarshalBinary()
+		encoded := binary.AppendUvarint(nil, uint64(len(ends)))
+		for g, e := range ends {
+			encoded = appendEnd(encoded, g, e)
+		}
 		if err := again.UnmarshalBinary(encoded); err != nil || !maps.Equal(again, ends) {
 			t.Errorf("the ends %v became %v: %v", ends, again, err)
+		}
+	})
+}
+
+func FuzzParseSmall(f *testing.F) {
+	f.Add([]byte{7, 1, 5, 2, 'a', 'b', 0, 0, 0})
+	f.Add([]byte{7, 1, 5, 0, 1, 5, 0})
+	f.Add([]byte{7, 3, 5, 0})
+	f.Add([]byte{7, 1, 5, 9})
+	f.Add([]byte{7})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		const groups = 3
+		_, states, err := parseSmall(b, groups)
+		if (err == nil) != (len(states) > 0) {
+			t.Fatalf("%d states, and the error %v", len(states), err)
+		}
+		seen := make(map[int]bool)
+		for _, s := range states {
+			if s.At < 0 || s.At >= groups || seen[s.At] {
+				t.Fatalf("%x has the position %d", b, s.At)
+			}
+			seen[s.At] = true
 		}
 	})
 }

@@ -29,13 +29,15 @@ type states struct {
 	metGone    atomic.Bool  // a group was removed before it was read
 }
 
-// hurry gives each group without a leader only hurriedTimeout, as an increment needs.
-func (s *states) hurry() { s.waited.Store(int64(maxWaited) + 1) }
+// hurry reduces maxWaited to incrementWaited. That is not zero, because a busy leader can be slow, and an increment
+// that lacks a group is no point.
+func (s *states) hurry() { s.waited.Store(int64(maxWaited - incrementWaited)) }
 
 const (
 	// maxWaited is how long a backup waits for groups without a leader altogether. After that, each other one has hurriedTimeout.
-	maxWaited      = 2 * time.Minute
-	hurriedTimeout = time.Second
+	maxWaited       = 2 * time.Minute
+	incrementWaited = 5 * time.Second
+	hurriedTimeout  = time.Second
 )
 
 // read implements backup.Source. If a group was replaced since the backup began, it reads the one that has its state now.
@@ -181,6 +183,9 @@ const (
 	catchUpPause = 100 * time.Millisecond
 )
 
+var errNoLeaderInTime = fmt.Errorf(
+	"no leader answered within %s, after a longer wait for other groups: %w", hurriedTimeout, rpc.ErrNoLeader)
+
 // fromLeader reads the state as ReadState does. answered is false if the time was over before a leader was found.
 func (s *states) fromLeader(ctx context.Context, record *catalog.Group, g *backup.Group, use func(io.Reader) error) (answered bool, err error) {
 	asking, cancel := scheduler.WithCancel(ctx, s.Exec)
@@ -201,6 +206,9 @@ func (s *states) fromLeader(ctx context.Context, record *catalog.Group, g *backu
 	})
 	if err != nil && !began.Load() {
 		s.waited.Add(int64(s.Exec.Now().Sub(since)))
+	}
+	if err != nil && !began.Load() && asking.Err() != nil && ctx.Err() == nil {
+		return false, errNoLeaderInTime
 	}
 	return began.Load() || asking.Err() == nil && !errors.Is(err, context.DeadlineExceeded), err
 }

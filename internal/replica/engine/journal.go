@@ -58,8 +58,7 @@ func (h *Directory) Appended(since uint64) (position uint64, groups []ident.Grou
 	position = max(j.period.Load(), 1)
 	j.period.Store(position + 1)
 	keys, known := j.groups.Since(since)
-	groups = make([]ident.GroupID, 0, len(keys))
-	for _, key := range keys {
+	for key := range keys {
 		groups = append(groups, ident.GroupID(key.ID))
 	}
 	return position, groups, known
@@ -98,37 +97,43 @@ func (h *Directory) Uncommitted(ctx context.Context) (groups []ident.GroupID, _ 
 	return slices.DeleteFunc(groups, ident.GroupID.IsCatalog), nil
 }
 
-// LogEndsOf is LogEnds for some groups.
-func (h *Directory) LogEndsOf(ctx context.Context, groups []ident.GroupID) (map[ident.GroupID]LogEnd, error) {
-	loaded, count := make(map[*eventLoop][]*member), 0
-	for _, g := range groups {
+// endsPerTurn is how many log ends an event loop reports before it serves calls again.
+const endsPerTurn = 4096
+
+// LogEndsOf is LogEnds for some groups. The result has their order, and a zero value for a member that is left out.
+func (h *Directory) LogEndsOf(ctx context.Context, groups []ident.GroupID) ([]LogEnd, error) {
+	type wanted struct {
+		*member
+		at int
+	}
+	loaded := make(map[*eventLoop][]wanted)
+	for at, g := range groups {
 		if m := h.member(g); m != nil {
-			loaded[m.loop], count = append(loaded[m.loop], m), count+1
+			loaded[m.loop] = append(loaded[m.loop], wanted{m, at})
 		}
 	}
-	ends := make(map[ident.GroupID]LogEnd, count)
+	ends := make([]LogEnd, len(groups))
 	for _, l := range h.loops {
-		if len(loaded[l]) == 0 {
-			continue
-		}
-		_, err := ask(ctx, l, func() (none struct{}, _ error) {
-			for _, m := range loaded[l] {
-				if m.running() {
-					ends[m.spec.Group] = m.logEnd()
+		for some := range slices.Chunk(loaded[l], endsPerTurn) {
+			_, err := ask(ctx, l, func() (none struct{}, _ error) {
+				for _, m := range some {
+					if m.running() {
+						ends[m.at] = m.logEnd()
+					}
 				}
+				return none, nil
+			})
+			if err != nil {
+				return nil, err // the event loop may still write to the slice
 			}
-			return none, nil
-		})
-		if err != nil {
-			return nil, err // the event loop may still write to the map
 		}
 	}
-	for _, g := range groups { // after the event loops, as in LogEnds
-		if _, has := ends[g]; has {
+	for at, g := range groups { // after the event loops, as in LogEnds
+		if ends[at] != (LogEnd{}) {
 			continue
 		}
 		if _, u := h.find(g); u != nil && !u.Common.Changing {
-			ends[g] = unloadedLogEnd(&u.Numbers, u.Common)
+			ends[at] = unloadedLogEnd(&u.Numbers, u.Common)
 		}
 	}
 	return ends, nil

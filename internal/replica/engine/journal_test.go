@@ -22,7 +22,7 @@ func TestHazard489_UnloadedFollowersJournalTheirTails(t *testing.T) {
 		o.call("step")
 		o.awaitUnloaded(g1, 1, 2, 3)
 		after, _ := d.LogEndsOf(t.Context(), []ident.GroupID{g1})
-		if o.counts(2).Loads != loads || after[g1].Last == before[g1].Last {
+		if o.counts(2).Loads != loads || after[0].Last == before[0].Last {
 			return false
 		}
 		if _, groups, known := d.Appended(position); !known || !slices.Equal(groups, []ident.GroupID{g1}) {
@@ -38,8 +38,7 @@ func TestHazard489_AnUncommittedEntryOnDiskIsReported(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(1)})
-	c.awaitUnloaded(g1, 1, 2, 3)
-	leader := c.leader(g1)
+	leader := c.unloadedLeader(g1)
 	follower := leader%3 + 1
 	c.stop(follower%3 + 1)
 	c.stop(leader)

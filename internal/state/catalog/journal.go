@@ -62,7 +62,8 @@ func (m *Machine) journaled(since Position, upTo uint64) ([]journal.Key, bool) {
 	if m.journal == nil || since.Catalog != m.id() || m.index < upTo {
 		return nil, false
 	}
-	return m.journal.Since(since.Index)
+	keys, known := m.journal.Since(since.Index)
+	return slices.Collect(keys), known
 }
 
 // ChangedRecords describes some groups, and the size of the fleet, at one moment.

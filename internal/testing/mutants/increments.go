@@ -12,6 +12,7 @@ const (
 	engineJournal  = "internal/replica/engine/journal.go"
 	catalogJournal = "internal/state/catalog/journal.go"
 	backupJournals = "internal/cluster/control/backup_journals.go"
+	backupBatch    = "internal/cluster/control/backup_batch.go"
 	inventory      = "internal/cluster/control/backup_inventory.go"
 )
 
@@ -52,6 +53,12 @@ var incrementMutants = []Mutant{
 		"if c.Sparse && (", "if c.Sparse && !gone && (", "./internal/cluster/backup"),
 	inIncrements("used-name-comes-back-unused", "internal/cluster/backup/merge.go",
 		"m.names[name] = true", "m.names[name] = e.Place == Unused", "./internal/cluster/backup"),
+	inIncrements("later-answer-has-the-states-of-other-groups", backupBatch,
+		"s.At, s.Unsettled, w.done = w.at,", "s.At, s.Unsettled, w.done = s.At,", "./fleet"),
+	inIncrements("late-answer-ends-the-batches", backupBatch,
+		"ErrNoAnswer) && !retried", "ErrNoAnswer) && retried", "./fleet"),
+	inIncrements("saved-state-has-the-present-index", "internal/cluster/control/backup_small.go",
+		"s.Index = 0\n", "_ = s\n", "./fleet"),
 	inIncrements("fuzzy-base-passes-for-a-backup", "internal/cluster/backup/chain.go",
 		"if c.present.Head.Fuzzy {", "if false {", "./internal/cluster/backup"),
 }

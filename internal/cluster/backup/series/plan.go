@@ -10,7 +10,7 @@ import (
 
 const (
 	// A new base begins when a chain has maxFiles, or when its increments have more than bytesPerBase times the
-	// size of its base and more than minBytes. A restore reads that much in seconds, and a base costs the callers more.
+	// size of its base and more than minBytes. Otherwise a busy fleet of small objects would write bases all the time.
 	maxFiles     = 720
 	bytesPerBase = 3
 	minBytes     = 256 << 20
@@ -110,6 +110,7 @@ type plan struct {
 
 	newest    File   // point; its ID is empty if there is none
 	flaw      string // why the last increment is no point
+	flawed    int    // how many increments in a row were no points
 	unremoved error
 	strays    []string // other series that nobody writes any more
 	loss      loss
@@ -244,7 +245,7 @@ func (p *plan) endIncrement(now moment, t *task, o outcome, err error) {
 	if p.increment.failures > 0 || now.mono-t.began.mono > grace/4 {
 		p.survey.due = 0 // files may have gone meanwhile
 	}
-	p.increment.succeed(t.began.mono + p.interval)
+	p.increment.succeed(p.nextIncrement(now, t, o))
 	if c != p.chain { // it has lost a file
 		return
 	}
@@ -264,6 +265,19 @@ func (p *plan) endIncrement(now moment, t *task, o outcome, err error) {
 	default:
 		c.files, c.tip, c.skipped = append(c.files, o.file), o.parent, 0
 	}
+}
+
+// nextIncrement returns when the increment after a stored one is due. If that is no point, the next one follows soon.
+// Otherwise a single slow group would double the age of the newest point. The pause grows, since the cause may last.
+func (p *plan) nextIncrement(now moment, t *task, o outcome) time.Duration {
+	regular := t.began.mono + p.interval
+	if o.flaw == "" {
+		p.flawed = 0
+		return regular
+	}
+	pause := time.Second << min(p.flawed, 20)
+	p.flawed++
+	return min(regular, now.mono+pause)
 }
 
 // A survey is what the plan knew before a listing began. Later files need not be in the listing.

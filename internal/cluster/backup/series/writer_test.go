@@ -71,6 +71,30 @@ func TestAnotherNodeTakesOverWithinAMinute(t *testing.T) {
 	}
 }
 
+func TestHazard490_AnIncrementThatIsNoPointIsFollowedSoon(t *testing.T) {
+	inWorld(t, 1, true, func(t *testing.T, w *world) {
+		w.interval = time.Minute
+		w.startAll()
+		time.Sleep(2*time.Minute + 30*time.Second)
+		w.do(func() { w.faults[groupMissing] = true })
+		time.Sleep(40 * time.Second) // one regular increment has ended
+		w.do(func() { w.faults[groupMissing] = false })
+		time.Sleep(10 * time.Second)
+		if _, age := w.nodes[0].stored(); age > 10*time.Second {
+			t.Errorf("the newest point is %s old", age)
+		}
+
+		var before int
+		w.do(func() { w.faults[groupMissing], before = true, len(w.links) })
+		time.Sleep(30 * time.Minute)
+		w.do(func() {
+			if made := len(w.links) - before; made > 30+6 {
+				t.Errorf("a fault of 30 intervals has caused %d increments", made)
+			}
+		})
+	})
+}
+
 func TestHazard490_NothingIsWrittenBeforeAnUpgradeOrWithoutGroups(t *testing.T) {
 	inWorld(t, 1, true, func(t *testing.T, w *world) {
 		n := w.nodes[0]

@@ -1,0 +1,136 @@
+package fleet_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/cluster/backup"
+	"github.com/raftfleet/raftfleet/internal/cluster/control"
+	"github.com/raftfleet/raftfleet/internal/node/deps"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/testing/memnet"
+	"github.com/raftfleet/raftfleet/internal/testing/testbed"
+	"github.com/raftfleet/raftfleet/internal/transport/wire"
+)
+
+var (
+	scrolls     = group.DefineObject("scroll", func() *string { return new(string) })
+	scrollWrite = group.Command(scrolls, "write", func(s *string, text string) (group.None, error) {
+		*s = text
+		return group.None{}, nil
+	})
+)
+
+// scrollText has about 30 KB, so that the scrolls of a node need several answers.
+func scrollText(name string) string { return strings.Repeat("<"+name+">", 3000) }
+
+// A readsWire counts how a backup reads states from other nodes, and can disturb its batches.
+type readsWire struct {
+	rpc.Wire
+	batches, streams atomic.Int64
+	disturb          func(batch int64) error
+}
+
+func (w *readsWire) Call(ctx context.Context, to ident.NodeID, body []byte) ([]byte, error) {
+	var r control.Request
+	switch rpc.Operation(body[0]) {
+	case rpc.OpReadState:
+		w.streams.Add(1)
+	case rpc.OpForward:
+		if rpc.DecodeBody(body[1:], &r) != nil || r.Small == nil {
+			break
+		}
+		if err := w.disturb(w.batches.Add(1)); err != nil {
+			return nil, err
+		}
+	}
+	return w.Wire.Call(ctx, to, body)
+}
+
+// startScrolls starts two nodes with scrolls of one replica each, and returns the node that uses w.
+func startScrolls(t *testing.T, network *memnet.Network, w *readsWire, count int) *fleet.Node {
+	config := func(name string, join ...string) fleet.Config {
+		cfg := testbed.Config(t, name, join...)
+		cfg.Types, cfg.Admin, cfg.Defaults.UnloadAfter = []group.Type{scrolls}, "", time.Minute
+		return cfg
+	}
+	other := testbed.Activate(t, "a", config("other"))
+	parts := deps.Node{Gossip: network.Gossip(1), Wire: func(c wire.Config) (_ rpc.Wire, err error) {
+		w.Wire, err = network.Wire(1)(c)
+		return w, err
+	}}
+	n, err := testbed.OpenWithSmallLog(t.Context(), config("writer", other.GossipAddr()), parts)
+	noErrors(t, err)
+	t.Cleanup(func() { noErrors(t, n.Close()) })
+	noErrors(t, n.Activate(t.Context(), "b"))
+	for i := range count {
+		name := fmt.Sprint("scroll", i)
+		noErrors(t, n.AddConsensusGroup(t.Context(), name, 1, scrolls))
+		_, err := scrollWrite.Call(t.Context(), n, name, scrollText(name))
+		noErrors(t, err)
+	}
+	return n
+}
+
+func mustHaveScrolls(t *testing.T, g *generation, want int) {
+	t.Helper()
+	chain, err := backup.NewChain(bytes.NewReader(g.files))
+	noErrors(t, err)
+	got := 0
+	for g, err := chain.Next(); err != io.EOF; g, err = chain.Next() {
+		noErrors(t, err)
+		state, err := io.ReadAll(chain)
+		noErrors(t, err)
+		if got++; !bytes.HasSuffix(state, []byte(scrollText(g.Name))) {
+			t.Errorf("%s has another state", g.Name)
+		}
+	}
+	if got != want {
+		t.Errorf("the backup has %d states, want %d", got, want)
+	}
+}
+
+func TestHazard489_SmallStatesAreReadInBatches(t *testing.T) {
+	t.Parallel()
+	testbed.InBubble(t, func(t *testing.T, network *memnet.Network) {
+		const count = 80
+		w := &readsWire{disturb: func(int64) error { return nil }}
+		n := startScrolls(t, network, w, count)
+		check := func(when string) (batches, streams int64) {
+			t.Log(when)
+			mustHaveScrolls(t, backUpSince(t, n, nil, false), count)
+			return w.batches.Swap(0), w.streams.Swap(0)
+		}
+		for _, when := range []string{"in memory", "unloaded"} {
+			if batches, streams := check(when); batches < 2 || batches > 4 || streams > 0 {
+				t.Errorf("%s: %d batches and %d streams", when, batches, streams)
+			}
+			time.Sleep(2 * time.Minute)
+		}
+
+		w.disturb = func(batch int64) error {
+			if batch == 1 {
+				time.Sleep(6 * time.Second)
+				return context.DeadlineExceeded
+			}
+			return nil
+		}
+		if _, streams := check("an answer is late"); streams > 0 {
+			t.Errorf("one late answer has caused %d streams", streams)
+		}
+
+		w.disturb = func(int64) error { return rpc.ErrMalformedRequest }
+		if _, streams := check("the other node lacks the request"); streams == 0 {
+			t.Error("no state was read as a stream")
+		}
+	})
+}
