@@ -13,10 +13,15 @@ const (
 	BatchSize = 512
 	// MaxBatches is how many batches a link reads at a time. Other backups read one after another.
 	MaxBatches = 8
+
+	// The groups that a pass of batches has left get another one, unless they are at most fewLeft, or the pass has
+	// written less than one in minGain of its groups.
+	fewLeft = 32
+	minGain = 8
 )
 
 // A BatchSource reads the small states of many groups, which costs much less than a Source for each. It may leave out
-// any group. It passes each state to use at most once, may call use concurrently, and returns the errors of use
+// any group, and may then be asked for it again. It passes each state to use at most once, may call use concurrently, and returns the errors of use
 // and ctx.
 type BatchSource func(ctx context.Context, groups []ident.GroupID, use func([]SmallState) error) error
 
@@ -41,13 +46,26 @@ func (c *creation) addSmall(ctx context.Context, groups []*Group) (rest []*Group
 			rest = append(rest, g)
 		}
 	}
+	// In an overloaded fleet, thousands of members are busy or behind at any moment. Most are ready a little later, so
+	// the passes go on while they pay.
+	for {
+		asked := len(candidates)
+		left, err := c.addBatches(ctx, candidates)
+		if candidates = left; err != nil || len(left) <= fewLeft || asked-len(left) < asked/minGain {
+			return append(rest, left...), err
+		}
+	}
+}
+
+// addBatches makes one pass over some groups, and returns those that are left, in the same memory.
+func (c *creation) addBatches(ctx context.Context, groups []*Group) ([]*Group, error) {
 	parallel := 1
 	if c.Link {
 		parallel = MaxBatches
 	}
-	batches := slices.Collect(slices.Chunk(candidates, BatchSize))
+	batches := slices.Collect(slices.Chunk(groups, BatchSize))
 	err := c.exec.Each(len(batches), parallel, func(i int) error { return c.addBatch(ctx, batches[i]) })
-	return append(rest, slices.DeleteFunc(candidates, func(g *Group) bool { return g == nil })...), err
+	return slices.DeleteFunc(groups, func(g *Group) bool { return g == nil }), err
 }
 
 // addBatch sets the groups that it has written to nil.

@@ -21,7 +21,8 @@ import (
 // do that, since either may be out of reach.
 
 const (
-	commitsTimeout = 3 * time.Second
+	// commitsTimeout allows for an overloaded fleet, because an increment that gives up is no point.
+	commitsTimeout = 10 * time.Second
 	commitsAtOnce  = 256
 	// mostNamed is how many groups a warning names.
 	mostNamed = 10

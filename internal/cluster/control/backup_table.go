@@ -2,10 +2,12 @@ package control
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -30,10 +32,17 @@ func (ctl *Backups) tableForBackup(ctx context.Context) (t *backupTable, release
 	return t, func() {}, nil
 }
 
+// catalogTries is how often a backup asks a leader of the catalog that is too busy to answer. Giving up would waste
+// the backup's cut.
+const catalogTries = 5
+
 // complete is like Router.CompleteCatalog.
 func (t *backupTable) complete(ctx context.Context) (*router.Complete, error) {
-	if !t.borrows {
-		return t.Router.CompleteCatalog(ctx)
+	for tries := 1; !t.borrows; tries++ {
+		c, err := t.Router.CompleteCatalog(ctx)
+		if tries == catalogTries || !errors.Is(err, rpc.ErrNoAnswer) || t.Router.CatalogLeader() == 0 {
+			return c, err
+		}
 	}
 	c, err := t.Router.BorrowTable(ctx)
 	if err != nil {

@@ -13,6 +13,7 @@ const (
 	catalogJournal = "internal/state/catalog/journal.go"
 	backupJournals = "internal/cluster/control/backup_journals.go"
 	backupBatch    = "internal/cluster/control/backup_batch.go"
+	backupSmall    = "internal/cluster/control/backup_small.go"
 	inventory      = "internal/cluster/control/backup_inventory.go"
 )
 
@@ -57,8 +58,7 @@ var incrementMutants = []Mutant{
 		"s.At, s.Unsettled, w.done = w.at,", "s.At, s.Unsettled, w.done = s.At,", "./fleet"),
 	inIncrements("late-answer-ends-the-batches", backupBatch,
 		"ErrNoAnswer) && !retried", "ErrNoAnswer) && retried", "./fleet"),
-	inIncrements("saved-state-has-the-present-index", "internal/cluster/control/backup_small.go",
-		"s.Index = 0\n", "_ = s\n", "./fleet"),
+	inIncrements("saved-state-has-the-present-index", backupSmall, "s.Index = 0\n", "_ = s\n", "./fleet"),
 	inIncrements("fuzzy-base-passes-for-a-backup", "internal/cluster/backup/chain.go",
 		"if c.present.Head.Fuzzy {", "if false {", "./internal/cluster/backup"),
 }

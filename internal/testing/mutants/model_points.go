@@ -29,6 +29,10 @@ var pointMutants = []Mutant{
 			"	for _, e := range in.names {", "calls"),
 	foundInPoints("increment-ignores-its-cut", 489, backupRun,
 		"return s.atCut(cut.number) }", "return s.fuzzy() }", "calls"),
+	foundInPoints("idle-object-ignores-the-cut", 489, backupSmall,
+		"ReadIdle(&scratch, g, a.request.Cut,", "ReadIdle(&scratch, g, 1<<64-1,", "calls"),
+	foundInPoints("batch-takes-a-member-that-is-behind", 489, backupSmall,
+		"s.Index < a.request.Least[at]", "false", "calls"),
 	{
 		Name: "new-object-claims-a-key-across-the-cut", Hazard: 494, File: "internal/state/rsm/indexing/stage.go",
 		Old: " || (s.fleet.HasUnique() && s.mustAdopt(s.fleet))", New: "", Level: ByTest,
