@@ -42,6 +42,7 @@ type continuous struct {
 	interval, round time.Duration
 	rate            float64
 	clients, rounds int
+	inFlight        int
 	store           series.Dir
 	nodes           *children
 }
@@ -69,6 +70,7 @@ func newContinuousCommand() *cobra.Command {
 	f.IntVar(&b.Rows, "rows", 0, "rows of the one object that takes the place of the others")
 	f.DurationVar(&b.interval, "interval", 10*time.Second, "time between two increments")
 	f.Float64Var(&b.rate, "rate", 2000, "calls a second while the age is measured")
+	f.IntVar(&b.inFlight, "in-flight", 4096, "most calls in flight in each process at that rate; others start late")
 	f.IntVar(&b.clients, "clients", 64, "closed-loop callers in each process")
 	f.IntVar(&b.rounds, "rounds", 3, "comparisons of the throughput")
 	f.DurationVar(&b.round, "round", 30*time.Second, "how long each half of a comparison takes")
@@ -81,6 +83,8 @@ func (b *continuous) validate() error {
 		return fmt.Errorf("--rows %d: give 0 to 10000000", b.Rows)
 	case !(b.rate > 0 && b.rate <= 1e6):
 		return errors.New("--rate: give more than 0, and at most 1000000")
+	case b.inFlight < 1 || b.inFlight > 4096:
+		return fmt.Errorf("--in-flight %d: give 1 to 4096", b.inFlight)
 	case b.clients < 1 || b.clients > 4096:
 		return fmt.Errorf("--clients %d: give 1 to 4096", b.clients)
 	case b.rounds < 0 || b.rounds > 99 || b.round <= 0:
@@ -106,7 +110,7 @@ func (b *continuous) print(cmd *cobra.Command) error {
 }
 
 func (b *continuous) run(cmd *cobra.Command) error {
-	l := ContinuousLoad{Subscribers: b.Groups, Clients: 4096, Rate: b.rate / float64(b.Processes)}
+	l := ContinuousLoad{Subscribers: b.Groups, Clients: b.inFlight, Rate: b.rate / float64(b.Processes)}
 	if b.Rows > 0 {
 		b.Groups, b.Used, l.Subscribers, l.Rows = 1, 1, 0, b.Rows
 	}

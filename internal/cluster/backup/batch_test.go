@@ -31,7 +31,7 @@ func TestHazard489_OnlyStatesThatNoBatchProvidesAreStreamed(t *testing.T) {
 			asks, streams, mostAsks := make(map[ident.GroupID]int), 0, 0
 			job := backup.Job{}
 			for id := range ident.GroupID(count) {
-				job.Groups = append(job.Groups, groupAt((id + 1).String(), id+1, 0))
+				job.Groups = append(job.Groups, groupAt((id+1).String(), id+1, 0))
 			}
 			job.ReadBatch = func(_ context.Context, ids []ident.GroupID, use func([]backup.SmallState) error) error {
 				mu.Lock()
