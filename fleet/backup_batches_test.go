@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
@@ -37,6 +38,7 @@ func scrollText(name string) string { return strings.Repeat("<"+name+">", 3000) 
 type readsWire struct {
 	rpc.Wire
 	batches, streams atomic.Int64
+	largest          atomic.Int64 // of the answers to batches
 	disturb          func(batch int64) error
 }
 
@@ -53,7 +55,11 @@ func (w *readsWire) Call(ctx context.Context, to ident.NodeID, body []byte) ([]b
 			return nil, err
 		}
 	}
-	return w.Wire.Call(ctx, to, body)
+	answer, err := w.Wire.Call(ctx, to, body)
+	if r.Small != nil {
+		w.largest.Store(max(w.largest.Load(), int64(len(answer))))
+	}
+	return answer, err
 }
 
 // startScrolls starts two nodes with scrolls of one replica each, and returns the node that uses w.
@@ -117,6 +123,13 @@ func TestHazard489_SmallStatesAreReadInBatches(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 		}
 
+		w.largest.Store(0)
+		linkOn(t, n, nil)
+		if size := w.largest.Load(); size == 0 || size > 128<<10 {
+			t.Errorf("an answer to a link has %d bytes, although calls wait behind eight of them", size)
+		}
+
+		w.batches.Store(0)
 		w.disturb = func(batch int64) error {
 			if batch == 1 {
 				time.Sleep(6 * time.Second)
@@ -131,6 +144,35 @@ func TestHazard489_SmallStatesAreReadInBatches(t *testing.T) {
 		w.disturb = func(int64) error { return rpc.ErrMalformedRequest }
 		if _, streams := check("the other node lacks the request"); streams == 0 {
 			t.Error("no state was read as a stream")
+		}
+	})
+}
+
+// Each increment then waits for leaders for longer than its interval.
+func TestHazard489_GroupsWithoutAQuorumLeaveAManualBackupItsTurn(t *testing.T) {
+	t.Parallel()
+	testbed.InBubble(t, func(t *testing.T, _ *memnet.Network) {
+		var nodes []*fleet.Node
+		var join []string
+		for i := range 3 {
+			cfg := testbed.Config(t, fmt.Sprint("n", i), join...)
+			cfg.Types = []group.Type{boxes}
+			if i == 0 {
+				cfg.Backups = fleet.Backups{Dir: t.TempDir(), Continuous: 5 * time.Second}
+			}
+			nodes = append(nodes, testbed.Activate(t, fmt.Sprint("z", i), cfg))
+			join = []string{nodes[0].GossipAddr()}
+		}
+		testbed.AwaitVoters(t, nodes)
+		fillBoxes(t, nodes[0], 1, strings.Split("abcdefghijklmnopqrstuvwx", "")...)
+		time.Sleep(20 * time.Second)
+		noErrors(t, nodes[2].Close())
+		time.Sleep(time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		made, err := nodes[0].Backup(ctx, io.Discard, view.BackupOptions{})
+		if err != nil || len(made.Missing) == 0 || made.Groups+len(made.Missing) != 24 {
+			t.Errorf("the backup is %+v: %v", made, err)
 		}
 	})
 }

@@ -199,5 +199,5 @@ func (in *Inspector) joiningProblem(id ident.NodeID, name string) view.Problem {
 func isAboutCertificate(err error) bool {
 	_, rejected := errors.AsType[*tls.CertificateVerificationError](err)
 	op, isOp := errors.AsType[*net.OpError](err)
-	return rejected || isOp && op.Op == "remote error"
+	return rejected || (isOp && op.Op == "remote error")
 }

@@ -11,8 +11,6 @@ import (
 const (
 	// BatchSize is how many groups a BatchSource gets at most.
 	BatchSize = 512
-	// MaxBatches is how many batches a link reads at a time. Other backups read one after another.
-	MaxBatches = 8
 
 	// The groups that a pass of batches has left get another one, unless they are at most fewLeft, or the pass has
 	// written less than one in minGain of its groups.
@@ -21,8 +19,8 @@ const (
 )
 
 // A BatchSource reads the small states of many groups, which costs much less than a Source for each. It may leave out
-// any group, and may then be asked for it again. It passes each state to use at most once, may call use concurrently, and returns the errors of use
-// and ctx.
+// any group, and may then be asked for it again. It passes each state to use at most once, may call use concurrently,
+// and returns the errors of use and ctx.
 type BatchSource func(ctx context.Context, groups []ident.GroupID, use func([]SmallState) error) error
 
 // A SmallState is what a BatchSource has read of one group.
@@ -31,6 +29,14 @@ type SmallState struct {
 	Index     uint64 // see Group
 	Unsettled bool
 	Body      []byte // valid until use returns
+}
+
+// ParallelBatches returns how many batches the job reads at a time. Only a point is urgent.
+func (j *Job) ParallelBatches() int {
+	if j.Link {
+		return 8
+	}
+	return 1
 }
 
 // addSmall writes the groups that the BatchSource provides, and returns the others.
@@ -59,12 +65,8 @@ func (c *creation) addSmall(ctx context.Context, groups []*Group) (rest []*Group
 
 // addBatches makes one pass over some groups, and returns those that are left, in the same memory.
 func (c *creation) addBatches(ctx context.Context, groups []*Group) ([]*Group, error) {
-	parallel := 1
-	if c.Link {
-		parallel = MaxBatches
-	}
 	batches := slices.Collect(slices.Chunk(groups, BatchSize))
-	err := c.exec.Each(len(batches), parallel, func(i int) error { return c.addBatch(ctx, batches[i]) })
+	err := c.exec.Each(len(batches), c.ParallelBatches(), func(i int) error { return c.addBatch(ctx, batches[i]) })
 	return slices.DeleteFunc(groups, func(g *Group) bool { return g == nil }), err
 }
 
@@ -92,7 +94,7 @@ func (c *creation) addBatch(ctx context.Context, batch []*Group) error {
 
 // writeSmall writes a state, or refers to the base if that has the same one.
 func (c *creation) writeSmall(g Group, state []byte) error {
-	if before, comparable := c.comparableBase(&g); comparable {
+	if before, ok := c.comparableBase(&g); ok {
 		sum := sha256.New()
 		sum.Write(state)
 		if sumOf(sum) == before.Sum {

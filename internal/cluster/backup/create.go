@@ -176,7 +176,7 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 	if err := c.Read(ctx, g, func(state io.Reader) (err error) {
 		*began = true
 		small, err = io.ReadAll(io.LimitReader(state, smallState))
-		if before, comparable := c.comparableBase(g); err == nil && comparable {
+		if before, ok := c.comparableBase(g); err == nil && ok {
 			sum := sha256.New()
 			sum.Write(small)
 			if len(small) == smallState {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
@@ -14,6 +15,9 @@ import (
 
 // Attempts is how often a node tries a disturbed backup, and how often the owner of the file then asks the node.
 const Attempts = 3
+
+// TurnGap is how long no increment must run, so that a backup that waits for its turn is sure to try in that time.
+const TurnGap = 2 * time.Second
 
 // ErrDisturbed marks the error of a backup that its node could not repeat, and that will probably succeed the next time.
 var ErrDisturbed = errors.New("the backup was disturbed")

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -18,9 +17,9 @@ const (
 	// batchTimeout is how long a node may take to answer a SmallRequest. It is generous, because streams would put
 	// much more load on a node that is already slow.
 	batchTimeout = 5 * time.Second
-	// maxBatchFailures is after how many failed requests in a row a backup no longer asks a node. The node may be stuck,
-	// or of a release that lacks the request. One stall fails fewer than that, however many batches run.
-	maxBatchFailures = 2 * backup.MaxBatches
+	// failedRounds is how often all parallel requests to a node may fail in a row before a backup no longer asks it. The
+	// node may be stuck, or of a release that lacks the request.
+	failedRounds = 2
 	// parallelNodes is how many nodes one batch asks at a time.
 	parallelNodes = 8
 )
@@ -81,25 +80,20 @@ func nextNodes(wanted []wantedState) map[ident.NodeID][]*wantedState {
 	return byNode
 }
 
-// readFrom asks a node until it has answered for all groups, or fails. It repeats one request that times out. The
-// error is that of ctx or of use.
+// readFrom asks a node until it has answered for all groups, fails, or provides nothing. The error is that of ctx or of
+// use.
 func (b *batches) readFrom(
 	ctx context.Context, node ident.NodeID, wanted []*wantedState, use func([]backup.SmallState) error,
 ) error {
-	retried := false
 	for len(wanted) > 0 && b.mayAsk(node) {
 		answered, release, err := b.ask(ctx, node, wanted)
 		b.count(node, err)
-		if errors.Is(err, rpc.ErrNoAnswer) && !retried {
-			retried = true
-			continue
-		}
 		if err != nil {
 			return ctx.Err()
 		}
-		err = b.deliver(ctx, answered, wanted, use)
+		found, err := b.deliver(ctx, answered, wanted, use)
 		release()
-		if err != nil {
+		if err != nil || found == 0 {
 			return err
 		}
 		wanted = slices.DeleteFunc(wanted, func(w *wantedState) bool { return w == nil })
@@ -123,6 +117,7 @@ func (b *batches) ask(
 		_, states, err := parseSmall(answer.Bytes, len(wanted))
 		return states, answer.Release, err
 	}
+	r.Share = b.inventory.job.ParallelBatches()
 	answer, err := b.Client.AskFor(ctx, node, rpc.EncodeRequest(rpc.OpForward, Request{Small: r}), batchTimeout)
 	if err != nil {
 		return nil, nil, err
@@ -134,10 +129,11 @@ func (b *batches) ask(
 	return states, func() {}, err
 }
 
-// deliver passes on the states that an answer has. It sets each group that the answer mentions to nil in wanted.
+// deliver passes on the states that an answer has, and counts them. It sets each group that the answer mentions to nil
+// in wanted.
 func (b *batches) deliver(
 	ctx context.Context, answered []backup.SmallState, wanted []*wantedState, use func([]backup.SmallState) error,
-) error {
+) (int, error) {
 	found, size := answered[:0], 0
 	for _, s := range answered {
 		w := wanted[s.At]
@@ -148,16 +144,16 @@ func (b *batches) deliver(
 		}
 	}
 	if err := b.pace(ctx, size); err != nil {
-		return err
+		return 0, err
 	}
-	return use(found)
+	return len(found), use(found)
 }
 
 func (b *batches) mayAsk(node ident.NodeID) bool {
 	heard := b.Peers.Hears(node)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return heard && b.failures[node] < maxBatchFailures
+	return heard && b.failures[node] < failedRounds*b.inventory.job.ParallelBatches()
 }
 
 // count records the outcome of a request.

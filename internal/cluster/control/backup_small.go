@@ -20,7 +20,8 @@ import (
 const (
 	// smallBytes is about the size of the largest state in an answer.
 	smallBytes = 64 << 10
-	// smallAnswer is the size from which an answer takes no further states. The answers to calls wait behind it.
+	// smallAnswer is the size from which the parallel answers to one backup take no further states. The answers to calls
+	// wait behind them.
 	smallAnswer = 512 << 10
 	// parallelSmall is how many reads of one request wait for a disk or for a busy member.
 	parallelSmall = 8
@@ -38,6 +39,7 @@ type SmallRequest struct {
 	Cut    uint64
 	Groups packedGroups
 	Least  []uint64 // for each group, the index that the member must have applied
+	Share  int      // how many requests share smallAnswer, if they are more than one
 }
 
 // serveSmall returns an answer in a buffer, which the caller releases.
@@ -45,7 +47,8 @@ func (ctl *States) serveSmall(ctx context.Context, r *SmallRequest) (*bufpool.Bu
 	if len(r.Groups) > backup.BatchSize || len(r.Groups) != len(r.Least) {
 		return nil, rpc.ErrMalformedRequest
 	}
-	a := &smallAnswerer{States: ctl, request: r, out: bufpool.New(smallAnswer + 2*smallBytes)}
+	a := &smallAnswerer{States: ctl, request: r, limit: max(smallAnswer/max(r.Share, 1), smallBytes)}
+	a.out = bufpool.New(a.limit + 2*smallBytes)
 	a.out.Bytes = binary.AppendUvarint(a.out.Bytes, ctl.Boot)
 	a.addWaiting(ctx, a.addIdle())
 	return a.out, nil
@@ -65,6 +68,7 @@ func (ctl *States) answerSmall(ctx context.Context, r *SmallRequest) ([]byte, er
 type smallAnswerer struct {
 	*States
 	request *SmallRequest
+	limit   int
 	mu      sync.Mutex
 	out     *bufpool.Buffer
 }
@@ -107,7 +111,7 @@ func (a *smallAnswerer) addWaiting(ctx context.Context, waiting []int) {
 func (a *smallAnswerer) full() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.out.Bytes) >= smallAnswer
+	return len(a.out.Bytes) >= a.limit
 }
 
 func (a *smallAnswerer) add(at int, s applier.SmallState) {
@@ -118,7 +122,9 @@ func (a *smallAnswerer) add(at int, s applier.SmallState) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.out.Bytes = binfmt.AppendBytes(binfmt.AppendNumbers(a.out.Bytes, uint64(at), s.Index), s.Body)
+	if len(a.out.Bytes) < a.limit { // parallel reads may have filled it
+		a.out.Bytes = binfmt.AppendBytes(binfmt.AppendNumbers(a.out.Bytes, uint64(at), s.Index), s.Body)
+	}
 }
 
 // parseSmall reads the answer to a request for so many groups. The states are parts of b.

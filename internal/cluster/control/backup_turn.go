@@ -22,6 +22,7 @@ import (
 
 const (
 	// turnPause is the least time between two claims. A random part is added, so that two backups do not keep meeting.
+	// The longest pause, 16 times as much, must be below backup.TurnGap.
 	turnPause = 100 * time.Millisecond
 	// stalledAfter is how long the file of a backup may take no bytes before other backups stop waiting for it.
 	stalledAfter = time.Minute

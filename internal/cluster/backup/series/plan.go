@@ -108,9 +108,10 @@ type plan struct {
 	adoptable []File // the chain that an earlier writer has left, the newest file first
 	adoptions int
 
-	newest    File   // point; its ID is empty if there is none
-	flaw      string // why the last increment is no point
-	flawed    int    // how many increments in a row were no points
+	began     time.Duration // when the last increment began
+	newest    File          // point; its ID is empty if there is none
+	flaw      string        // why the last increment is no point
+	flawed    int           // how many increments in a row were no points
 	unremoved error
 	strays    []string // other series that nobody writes any more
 	loss      loss
@@ -217,7 +218,7 @@ func (p *plan) beginIncrement(now moment, newID func() string) *task {
 	if c == nil {
 		return nil
 	}
-	p.increment.running = true
+	p.increment.running, p.began = true, now.mono
 	t := &task{file: p.newFile(now, Increment, newID()), parent: c.tip, began: now, chain: c}
 	t.file.Parent = c.files[len(c.files)-1].ID
 	switch run := c.files[c.anchored:]; {
@@ -270,14 +271,14 @@ func (p *plan) endIncrement(now moment, t *task, o outcome, err error) {
 // nextIncrement returns when the increment after a stored one is due. If that is no point, the next one follows soon.
 // Otherwise a single slow group would double the age of the newest point. The pause grows, since the cause may last.
 func (p *plan) nextIncrement(now moment, t *task, o outcome) time.Duration {
-	regular := t.began.mono + p.interval
+	due := t.began.mono + p.interval
 	if o.flaw == "" {
 		p.flawed = 0
-		return regular
+	} else {
+		due = min(due, now.mono+time.Second<<min(p.flawed, 20))
+		p.flawed++
 	}
-	pause := time.Second << min(p.flawed, 20)
-	p.flawed++
-	return min(regular, now.mono+pause)
+	return max(due, now.mono+min(now.mono-t.began.mono, backup.TurnGap))
 }
 
 // A survey is what the plan knew before a listing began. Later files need not be in the listing.

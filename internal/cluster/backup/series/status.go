@@ -31,6 +31,9 @@ func (p *plan) describe(now moment, r record, unfit string) record {
 		r.Obstacle, r.Blocked = j.err.Error(), isStorage(j.err) && j.failingFor(now) >= blockedAfter
 	} else if r.Obstacle == "" && p.chain == nil && p.base.running && !p.empty {
 		r.Obstacle = "a base is being written"
+	} else if took := now.mono - p.began; r.Obstacle == "" && p.chain != nil && p.increment.running && took > time.Minute {
+		r.Obstacle = fmt.Sprintf("an increment has been running for %s, so the store or the fleet is slow",
+			took.Round(time.Second))
 	}
 	return r
 }

@@ -74,13 +74,17 @@ func writeAll(to io.Writer, blocks [][]byte) error {
 }
 
 // stream begins an upload. The caller writes the content, and must call finish with the error of making it.
-func (w *Writer) stream(ctx context.Context, name string) (to io.Writer, finish func(error) error) {
+func (w *Writer) stream(ctx context.Context, name string, stalled func(error)) (_ io.Writer, finish func(error) error) {
 	from, pipe := io.Pipe()
 	stored := make(chan error, 1)
 	w.Exec.Go(func() {
-		err := w.Store.Write(ctx, name, func(to io.Writer) error {
+		write := func(to io.Writer) error {
 			_, err := io.Copy(to, from)
 			return err
+		}
+		err := w.store(ctx, name, write, func(err error) {
+			stalled(err)
+			from.CloseWithError(err) // which ends the backup's cut
 		})
 		if err != nil {
 			err = storageError{err}
@@ -95,13 +99,13 @@ func (w *Writer) stream(ctx context.Context, name string) (to io.Writer, finish 
 	}
 }
 
-// write makes a file and stores it. It tells retrying of each failed upload that it repeats.
+// write makes a file and stores it. It tells retrying of each upload that hangs, or that it repeats.
 func (w *Writer) write(ctx context.Context, t *task, retrying func(error)) (o outcome, err error) {
 	before := w.Fleet()
 	var finish func(error) error
 	to := &spool{limit: cmp.Or(w.buffer, defaultBuffer), budget: t.budget}
 	to.begin = func() (stream io.Writer) {
-		stream, finish = w.stream(ctx, t.file.Name())
+		stream, finish = w.stream(ctx, t.file.Name(), retrying)
 		return stream
 	}
 	link, err := w.encode(ctx, to, t)
@@ -166,7 +170,7 @@ func (w *Writer) put(ctx context.Context, name string, content [][]byte, retryin
 	ctx, cancel := w.Exec.WithTimeout(ctx, grace/4)
 	defer cancel()
 	for pause := 250 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
-		err := w.Store.Write(ctx, name, func(to io.Writer) error { return writeAll(to, content) })
+		err := w.store(ctx, name, func(to io.Writer) error { return writeAll(to, content) }, retrying)
 		if err == nil || errors.Is(err, fs.ErrExist) { // only an earlier attempt can have used the name
 			return nil
 		}

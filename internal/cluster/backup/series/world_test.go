@@ -76,6 +76,8 @@ type node struct {
 	frozen *Fleet // what a node sees while it is cut off from the catalog
 	holder bool
 	cutOff bool // from its store
+	// hangOnce takes the place of the next write.
+	hangOnce func(context.Context)
 }
 
 type bucket struct {
@@ -273,7 +275,13 @@ func (n *node) String() string { return "bucket" }
 
 func (n *node) Clean(context.Context, func(string) bool) error { return nil }
 
-func (n *node) Write(_ context.Context, name string, write func(io.Writer) error) (err error) {
+func (n *node) Write(ctx context.Context, name string, write func(io.Writer) error) (err error) {
+	var hang func(context.Context)
+	n.do(func() { hang, n.hangOnce = n.hangOnce, nil })
+	if hang != nil {
+		hang(ctx)
+		return ctx.Err()
+	}
 	var content bytes.Buffer
 	if err := write(&content); err != nil {
 		return err

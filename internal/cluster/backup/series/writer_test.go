@@ -1,6 +1,7 @@
 package series
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,6 +94,38 @@ func TestHazard490_AnIncrementThatIsNoPointIsFollowedSoon(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestHazard490_AWriteThatHangsDoesNotEndThePoints(t *testing.T) {
+	for _, deadMount := range []bool{false, true} {
+		for _, buffer := range []int{1, defaultBuffer} {
+			inWorld(t, 2, true, func(t *testing.T, w *world) {
+				first, mounted := w.nodes[0], make(chan struct{})
+				defer close(mounted)
+				first.start()
+				first.writer.update(func(moment) { first.writer.buffer = buffer })
+				time.Sleep(time.Minute)
+				w.startAll()
+				w.do(func() {
+					first.hangOnce = func(ctx context.Context) {
+						<-ctx.Done()
+						if deadMount {
+							<-mounted
+						}
+					}
+				})
+				time.Sleep(3 * time.Minute)
+				if why := reason(first.writer); !strings.Contains(why, "an increment has been running") {
+					t.Errorf("while the write hangs, the problem is %q", why)
+				}
+				time.Sleep(4 * time.Minute)
+				status, _ := first.writer.Status()
+				if _, age := first.stored(); age > 12*time.Second || (status.Writer == "n2") != deadMount {
+					t.Errorf("dead mount %t, buffer %d: %s writes, and the point is %s old", deadMount, buffer, status.Writer, age)
+				}
+			})
+		}
+	}
 }
 
 func TestHazard490_NothingIsWrittenBeforeAnUpgradeOrWithoutGroups(t *testing.T) {
