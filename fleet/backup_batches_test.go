@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
@@ -40,6 +41,7 @@ type readsWire struct {
 	batches, streams atomic.Int64
 	largest          atomic.Int64 // of the answers to batches
 	disturb          func(batch int64) error
+	leaderDelay      time.Duration // if set, only leaders send streams, and so late
 }
 
 func (w *readsWire) Call(ctx context.Context, to ident.NodeID, body []byte) ([]byte, error) {
@@ -47,6 +49,18 @@ func (w *readsWire) Call(ctx context.Context, to ident.NodeID, body []byte) ([]b
 	switch rpc.Operation(body[0]) {
 	case rpc.OpReadState:
 		w.streams.Add(1)
+		if w.leaderDelay == 0 {
+			break
+		}
+		var read struct {
+			Behind bool
+		}
+		if err := rpc.DecodeBody(body[1:], &read); err != nil || read.Behind {
+			return nil, rpc.ErrMalformedRequest
+		}
+		if err := scheduler.Sleep(ctx, scheduler.System, w.leaderDelay); err != nil {
+			return nil, err
+		}
 	case rpc.OpForward:
 		if rpc.DecodeBody(body[1:], &r) != nil || r.Small == nil {
 			break
@@ -144,6 +158,25 @@ func TestHazard489_SmallStatesAreReadInBatches(t *testing.T) {
 		w.disturb = func(int64) error { return rpc.ErrMalformedRequest }
 		if _, streams := check("the other node lacks the request"); streams == 0 {
 			t.Error("no state was read as a stream")
+		}
+	})
+}
+
+func TestHazard489_AnIncrementWaitsForASlowLeader(t *testing.T) {
+	t.Parallel()
+	testbed.InBubble(t, func(t *testing.T, network *memnet.Network) {
+		const count = 16
+		w := &readsWire{disturb: func(int64) error { return rpc.ErrMalformedRequest }, leaderDelay: 3 * time.Second}
+		n := startScrolls(t, network, w, count)
+		base := linkOn(t, n, nil)
+		for i := range count {
+			name := fmt.Sprint("scroll", i)
+			_, err := scrollWrite.Call(t.Context(), n, name, name+scrollText(name))
+			noErrors(t, err)
+		}
+		w.streams.Store(0)
+		if g := linkOn(t, n, base); len(g.written(t)) != count || w.streams.Load() == 0 {
+			t.Errorf("after %d streams, the increment is %+v", w.streams.Load(), g.Backup)
 		}
 	})
 }

@@ -32,6 +32,23 @@ func TestHazard489_UnloadedFollowersJournalTheirTails(t *testing.T) {
 	})
 }
 
+func TestLogEndsOfManyGroupsKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, sumType)
+	c.add(g1, "sum", quick, 1)
+	c.command(g1, Proposal{Body: number(1)})
+	groups := slices.Repeat([]ident.GroupID{g1, g1 + 1}, endsPerTurn+1)
+	ends, err := c.host(1).Directory.LogEndsOf(t.Context(), groups)
+	if err != nil || len(ends) != len(groups) {
+		t.Fatalf("%d ends of %d groups: %v", len(ends), len(groups), err)
+	}
+	for i, end := range ends {
+		if (end.Last > 0) != (groups[i] == g1) {
+			t.Fatalf("end %d, of group %s, is %+v", i, groups[i], end)
+		}
+	}
+}
+
 // The member acknowledges such an entry when its leader repeats it, and writes nothing then.
 func TestHazard489_AnUncommittedEntryOnDiskIsReported(t *testing.T) {
 	t.Parallel()

@@ -59,6 +59,8 @@ var incrementMutants = []Mutant{
 	inIncrements("late-answer-ends-the-batches", backupBatch, "failedRounds = 2", "failedRounds = 1", "./fleet"),
 	inIncrements("increments-starve-a-manual-backup", "internal/cluster/backup/series/plan.go",
 		"min(now.mono-t.began.mono, backup.TurnGap)", "0", "./fleet"),
+	inIncrements("increment-gives-a-leader-one-second", "internal/cluster/control/backup_states.go",
+		"int64(maxWaited - incrementWaited)", "int64(maxWaited + incrementWaited)", "./fleet"),
 	inIncrements("saved-state-has-the-present-index", backupSmall, "s.Index = 0\n", "_ = s\n", "./fleet"),
 	inIncrements("fuzzy-base-passes-for-a-backup", "internal/cluster/backup/chain.go",
 		"if c.present.Head.Fuzzy {", "if false {", "./internal/cluster/backup"),
