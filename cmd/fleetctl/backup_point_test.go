@@ -127,7 +127,7 @@ func TestADamagedPointNamesTheNewestIntactOne(t *testing.T) {
 	s.useEmptyFleet(t)
 	b := fleet.Backups{Dir: dir, Encrypter: public}
 	writeSeries(t, b)
-	s.backup(0, "3 groups can be restored", "verify", dir, "--all-points")
+	s.backup(0, "all other points are intact", "verify", dir, "--all-points")
 	s.backup(0, "3 groups can be restored", "verify", dir, "--identity", private)
 	s.backup(exitUsage, "--identity", "restore", dir)
 

@@ -126,7 +126,11 @@ func newBackupVerify(a *app) *cobra.Command {
 			}
 			a.warnIfUnconfirmed(found.Unconfirmed)
 			if err == nil && allPoints {
-				return in.seriesDamage()
+				if err := in.seriesDamage(); err != nil || a.json() {
+					return err
+				}
+				fmt.Fprintln(a.out, "the files of all other points are intact too")
+				return nil
 			}
 			return in.suggestOlder(err)
 		},

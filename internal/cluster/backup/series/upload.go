@@ -152,6 +152,9 @@ func (w *Writer) encode(ctx context.Context, to io.Writer, t *task) (link backup
 // flawOf says why an increment is no point, or returns "". The fleet is that from before and after it.
 func flawOf(link *backup.Link, before, after Fleet) string {
 	switch {
+	case len(link.Missing) > 1:
+		return fmt.Sprintf("%d groups cannot be read, for example %s: %s",
+			len(link.Missing), link.Missing[0].Group, link.Missing[0].Error)
 	case len(link.Missing) > 0:
 		return fmt.Sprintf("group %s cannot be read: %s", link.Missing[0].Group, link.Missing[0].Error)
 	case len(link.Unconfirmed) > 0:

@@ -232,10 +232,23 @@ func (w *Writer) logFailure(t *term, j *job, err error) {
 	}
 }
 
+// logFlaw likewise logs the increments that are no points, and the first point after them.
+func (w *Writer) logFlaw(t *term, o outcome) {
+	switch {
+	case o.flaw != "" && t.flawed&(t.flawed-1) == 0:
+		w.Log.Warn("an increment of the continuous backup is no point", "reason", o.flaw, "in_a_row", t.flawed+1)
+	case o.flaw == "" && t.flawed > 0:
+		w.Log.Info("the continuous backup makes points again", "file", o.point.Name())
+	}
+}
+
 func (w *Writer) writeIncrement(t *term, task *task) {
 	o, err := w.write(t.ctx, task, w.retrying(t, &t.increment))
 	w.update(func(now moment) {
 		w.logFailure(t, &t.increment, err)
+		if err == nil {
+			w.logFlaw(t, o)
+		}
 		t.endIncrement(now, task, o, err)
 	})
 }

@@ -3,6 +3,7 @@ package series
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -76,6 +77,9 @@ func TestHazard490_AnIncrementThatIsNoPointIsFollowedSoon(t *testing.T) {
 	inWorld(t, 1, true, func(t *testing.T, w *world) {
 		w.interval = time.Minute
 		w.startAll()
+		var log strings.Builder
+		writer := w.nodes[0].writer
+		writer.update(func(moment) { writer.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 		time.Sleep(2*time.Minute + 30*time.Second)
 		w.do(func() { w.faults[groupMissing] = true })
 		time.Sleep(40 * time.Second) // one regular increment has ended
@@ -84,6 +88,12 @@ func TestHazard490_AnIncrementThatIsNoPointIsFollowedSoon(t *testing.T) {
 		if _, age := w.nodes[0].stored(); age > 10*time.Second {
 			t.Errorf("the newest point is %s old", age)
 		}
+
+		writer.update(func(moment) {
+			if !strings.Contains(log.String(), "no quorum") || strings.Count(log.String(), "makes points again") != 1 {
+				t.Errorf("the log says:\n%s", &log)
+			}
+		})
 
 		var before int
 		w.do(func() { w.faults[groupMissing], before = true, len(w.links) })
