@@ -101,7 +101,7 @@ var backupMutants = append([]Mutant{
 	},
 	{
 		Name: "other-state-at-the-same-index-is-left-out", Hazard: 63, File: "internal/cluster/backup/create.go", Level: ByTest,
-		Old: "err == nil && sumOf(sum) == before.Sum", New: "err == nil",
+		Old: "err == nil && sumOf(sum) == before.Sum", New: `err == nil && before.Sum != ""`,
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/cluster/backup -run ^TestHazard63_StatesAreComparedWithTheBase$",
 	},
