@@ -2,12 +2,15 @@ package harness
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/daemon/localfleet"
@@ -51,9 +54,7 @@ func TestLargeStateIsKeptRestoredAndRecovered(t *testing.T) {
 	complete(client)
 
 	must(t, httpapi.Pause.Send(ctx, client, "", httpapi.PauseBody{By: "test", Reason: "members stay where they are"}))
-	s, err := httpapi.Ask(ctx, client, api.GroupStatus, api.About{Group: "large"})
-	must(t, err)
-	for _, m := range s.Members[:2] {
+	for _, m := range awaitCopies(t, ctx, client, "large")[:2] {
 		f.Node(m.Node).Kill()
 	}
 	client = f.Running()[0].Client()
@@ -67,4 +68,17 @@ func TestLargeStateIsKeptRestoredAndRecovered(t *testing.T) {
 		}
 	})
 	complete(client)
+}
+
+// awaitCopies returns the members of a group once each has its state. A restore returns when a majority has it.
+func awaitCopies(t *testing.T, ctx context.Context, client *httpapi.Client, name string) []view.Member {
+	t.Helper()
+	lacksState := func(m view.Member) bool { return m.Applied == 0 || m.Lag > 0 || m.Receiving }
+	for ; ; time.Sleep(50 * time.Millisecond) {
+		s, err := httpapi.Ask(ctx, client, api.GroupStatus, api.About{Group: name})
+		must(t, err)
+		if len(s.Members) > 0 && !slices.ContainsFunc(s.Members, lacksState) {
+			return s.Members
+		}
+	}
 }
