@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -189,7 +190,9 @@ func TestAFullDiskLoadsNoMemberForAnElectionWithoutMemory(t *testing.T) {
 	const g = 2
 	c := newCluster(t, 1, attic{}, sumType)
 	c.add(g1, "attic", quick, 1)
-	c.add(g, "sum", drowsy(), 1)
+	patient := drowsy()
+	patient.ElectionTimeout = time.Minute // the last query waits at most this long for its election
+	c.add(g, "sum", patient, 1)
 	c.command(g, Proposal{Body: number(5)})
 	c.awaitUnloaded(g, 1)
 	c.stop(1)
