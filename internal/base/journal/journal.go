@@ -4,19 +4,48 @@ package journal
 
 import "iter"
 
-// A Key is a number or a name.
+// A Key is either a number or a name.
 type Key struct {
 	ID   uint64 `msgpack:"i,omitempty"`
 	Name string `msgpack:"n,omitempty"`
 }
 
 // A Journal has the time of the last change of each key. The caller chooses the clock, and does the locking.
-// A key needs about 100 bytes.
+// A key needs up to about 100 bytes.
 type Journal struct {
 	limit   int
 	floor   uint64 // all changes after this time are known
-	at      map[Key]int32
+	at      index
 	records []record // a ring through the first one, which has no key
+}
+
+// An index finds the record of a key. Most keys are numbers, for which a map of their own is smaller and faster.
+type index struct {
+	ids   map[uint64]int32
+	names map[string]int32
+}
+
+func (x index) get(key Key) int32 {
+	if key.Name == "" {
+		return x.ids[key.ID]
+	}
+	return x.names[key.Name]
+}
+
+func (x index) set(key Key, record int32) {
+	if key.Name == "" {
+		x.ids[key.ID] = record
+	} else {
+		x.names[key.Name] = record
+	}
+}
+
+func (x index) remove(key Key) {
+	if key.Name == "" {
+		delete(x.ids, key.ID)
+	} else {
+		delete(x.names, key.Name)
+	}
 }
 
 type record struct {
@@ -27,25 +56,28 @@ type record struct {
 
 // New returns a journal that learns of all changes after a time. Beyond limit keys, it forgets the oldest.
 func New(limit int, after uint64) *Journal {
-	return &Journal{limit: limit, floor: after, at: make(map[Key]int32), records: make([]record, 1)}
+	at := index{ids: make(map[uint64]int32), names: make(map[string]int32)}
+	return &Journal{limit: limit, floor: after, at: at, records: make([]record, 1)}
 }
 
 // Note records a change. Its time must not be before that of an earlier one.
 func (j *Journal) Note(key Key, time uint64) {
-	i, known := j.at[key]
+	i := j.at.get(key)
 	switch {
-	case known:
+	case i != 0 && j.records[i].time == time:
+		return
+	case i != 0:
 		j.unlink(i)
-	case len(j.at) == j.limit:
+	case len(j.records) > j.limit:
 		i = j.records[0].newer
 		j.unlink(i)
 		j.floor = max(j.floor, j.records[i].time)
-		delete(j.at, j.records[i].key)
-		j.at[key] = i
+		j.at.remove(j.records[i].key)
+		j.at.set(key, i)
 	default:
 		i = int32(len(j.records))
 		j.records = append(j.records, record{})
-		j.at[key] = i
+		j.at.set(key, i)
 	}
 	newest := j.records[0].older
 	j.records[i] = record{key: key, time: time, older: newest}

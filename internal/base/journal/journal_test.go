@@ -3,6 +3,7 @@ package journal_test
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/base/journal"
@@ -14,7 +15,11 @@ func TestAJournalKnowsTheChangesThatFitIntoIt(t *testing.T) {
 	j, last := journal.New(limit, start), make(map[uint64]uint64)
 	for now := uint64(start + 1); now < 200; now += r.Uint64N(2) {
 		key := r.Uint64N(2 * limit)
-		j.Note(journal.Key{ID: key}, now)
+		if key%2 == 0 {
+			j.Note(journal.Key{ID: key}, now)
+		} else {
+			j.Note(journal.Key{Name: strings.Repeat("x", int(key))}, now)
+		}
 		last[key] = now
 		for since := range now + 1 {
 			var got, want []uint64
@@ -25,7 +30,7 @@ func TestAJournalKnowsTheChangesThatFitIntoIt(t *testing.T) {
 			}
 			keys, known := j.Since(since)
 			for key := range keys {
-				got = append(got, key.ID)
+				got = append(got, key.ID+uint64(len(key.Name)))
 			}
 			slices.Sort(got)
 			slices.Sort(want)
