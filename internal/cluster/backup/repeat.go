@@ -3,11 +3,11 @@ package backup
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 )
 
 // A backup that a restart has disturbed must begin again at a new cut, but a stream cannot be taken back. So a node holds back the beginning,
@@ -58,13 +58,8 @@ func Repeat(write func(accept func(view.Backup) error) error) (stored *view.Back
 var errLacksMore = errors.New("the next attempt lacked more groups")
 
 type held struct {
-	blocks [][]byte
-	bytes  int
-	may    func(bytes int) bool
-}
-
-func (h *held) add(block []byte) {
-	h.blocks, h.bytes = append(h.blocks, slices.Clone(block)), h.bytes+len(block)
+	bufpool.Chain
+	may func(bytes int) bool
 }
 
 // Hold keeps all that follows the head in memory, until may returns false or the backup ends. Call it before the first group.
@@ -75,7 +70,7 @@ func (w *Writer) Rewind() bool {
 	if w.held == nil {
 		return false
 	}
-	w.held.blocks, w.held.bytes = nil, 0
+	w.held.Release()
 	w.written, w.number, w.group, w.entries = int64(len(w.head)), 1, nil, nil
 	w.records.Reset()
 	w.sum.Reset()
@@ -84,8 +79,12 @@ func (w *Writer) Rewind() bool {
 }
 
 func (w *Writer) release() {
-	for i := 0; w.held != nil && i < len(w.held.blocks) && w.err == nil; i++ {
-		_, w.err = w.to.Write(w.held.blocks[i])
+	if w.held == nil {
+		return
 	}
+	if w.err == nil {
+		w.err = w.held.CopyTo(w.to)
+	}
+	w.held.Release()
 	w.held = nil
 }

@@ -93,8 +93,8 @@ func (w *Writer) send(b []byte) {
 		_, w.err = w.to.Write(b)
 		return
 	}
-	w.held.add(b)
-	if !w.held.may(w.held.bytes) {
+	w.held.Write(b)
+	if !w.held.may(w.held.Len()) {
 		w.release()
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
-	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -288,82 +287,6 @@ func refuseWhileRestored(c catalog.View) error {
 func describe(g *catalog.Group, restores catalog.Restores) backup.Group {
 	return backup.Group{Name: g.Name, Type: g.Type, ID: g.ID, Replicas: g.Replicas, Config: []byte(g.Config), Kept: g.Phase == catalog.Archived,
 		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), EffectsPaused: restores.Pause(g)}
-}
-
-// logEnds has the ends of all members' logs, by node.
-type logEnds map[ident.NodeID]map[ident.GroupID]engine.LogEnd
-
-func (ctl *Backups) logEnds(ctx context.Context) logEnds {
-	ends := make(logEnds)
-	nodes := append(ctl.Peers.Active(), ctl.ID)
-	// With a million members, an answer has 40 MB. Without it, the backup would wake all of their groups, so it is worth waiting for.
-	rpc.AskAll(ctx, ctl.Client, nodes, []byte{byte(rpc.OpLogEnds)}, rpc.ServeTimeout, ends.take)
-	return ends
-}
-
-func (ends logEnds) take(from ident.NodeID, has map[ident.GroupID]engine.LogEnd, err error) {
-	if err == nil {
-		ends[from] = has
-	}
-}
-
-// LogEnds answers OpLogEnds.
-func (ctl *Backups) LogEnds(ctx context.Context) (map[ident.GroupID]engine.LogEnd, error) {
-	ends, err := ctl.Directory.LogEnds(ctx)
-	if err == nil {
-		ends[noGroup] = ctl.processEnd()
-	}
-	return ends, err
-}
-
-func (ctl *Backups) processEnd() engine.LogEnd {
-	return engine.LogEnd{Boot: ctl.Boot, Full: ctl.Health.DiskFull(ctl.ID)}
-}
-
-// noGroup is the key under which an answer has the process of its node.
-const noGroup ident.GroupID = 0
-
-// processes returns the processes that have answered.
-func (ends logEnds) processes() map[ident.NodeID]uint64 {
-	all := make(map[ident.NodeID]uint64)
-	for node, has := range ends {
-		if boot := has[noGroup].Boot; boot != 0 {
-			all[node] = boot
-		}
-	}
-	return all
-}
-
-// of returns the answers of some processes.
-func (ends logEnds) of(processes map[ident.NodeID]uint64) logEnds {
-	some := make(logEnds)
-	for node, boot := range ends.processes() {
-		if processes[node] == boot {
-			some[node] = ends[node]
-		}
-	}
-	return some
-}
-
-// lastIndex returns the last index that the members of a group have. The group has acknowledged nothing after it, since that would be in
-// the logs of a majority. It returns 0 if no majority says what it has, or if the group may have other members than the catalog
-// knows: most of the former members have the configuration that replaced them.
-func lastIndex(g *catalog.Group, ends logEnds) (last uint64) {
-	answers := 0
-	for _, m := range g.Configured() {
-		end, has := ends[m.Node][g.ID]
-		if end.Config > g.ConfiguredIndex {
-			return 0
-		}
-		if has && (end.Member == 0 || end.Member == m.ID) { // else it replaces the member, and may have nothing yet
-			last = max(last, end.Last)
-			answers++
-		}
-	}
-	if 2*answers <= len(g.Configured()) {
-		return 0
-	}
-	return last
 }
 
 // Fleet describes the fleet for the schedule, which runs only after the node has a catalog.

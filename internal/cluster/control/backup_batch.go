@@ -106,6 +106,7 @@ func (b *batches) ask(
 	ctx context.Context, node ident.NodeID, wanted []*wantedState,
 ) (_ []backup.SmallState, release func(), _ error) {
 	r := &SmallRequest{Cut: b.cut, Groups: make(packedGroups, len(wanted)), Least: make([]uint64, len(wanted))}
+	r.NoSessions = b.inventory.job.Link
 	for i, w := range wanted {
 		r.Groups[i], r.Least[i] = w.record.ID, lastIndex(w.record, b.ends)
 	}

@@ -158,8 +158,8 @@ func (ctl *Cuts) checkCut(ctx context.Context, c cut, read *states) (v backup.Ve
 	}
 	for node, has := range read.ends {
 		first, reported := c.reports[node]
-		knew := c.told[node] && (!reported || first.Boot == has[noGroup].Boot)
-		if last, answered := reports[node]; !knew && (!answered || last.Boot != has[noGroup].Boot) {
+		knew := c.told[node] && (!reported || first.Boot == has.of(noGroup).Boot)
+		if last, answered := reports[node]; !knew && (!answered || last.Boot != has.of(noGroup).Boot) {
 			unsafe = append(unsafe, node)
 		}
 	}

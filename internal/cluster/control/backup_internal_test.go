@@ -16,14 +16,14 @@ func TestHazard63_EachMemberSaysWhatItHas(t *testing.T) {
 	says := func(indexes ...uint64) logEnds {
 		all := make(logEnds)
 		for i, index := range indexes {
-			all[ident.NodeID(i+1)] = map[ident.GroupID]engine.LogEnd{7: {Last: index, Config: min(index, 4)}, 8: {Last: 99}}
+			all[ident.NodeID(i+1)] = sortedEnds(endsByGroup{7: {Last: index, Config: min(index, 4)}, 8: {Last: 99}})
 		}
 		return all
 	}
 	replaced := says(5, 5, 5)
-	replaced[2][7] = engine.LogEnd{Last: 5, Config: 5}
+	replaced[2].ends[0] = engine.LogEnd{Last: 5, Config: 5}
 	rebuilt := says(5, 1)
-	rebuilt[2][7] = engine.LogEnd{Last: 1, Config: 1, Member: 9}
+	rebuilt[2].ends[0] = engine.LogEnd{Last: 1, Config: 1, Member: 9}
 	for _, c := range []struct {
 		what string
 		says logEnds
@@ -82,7 +82,8 @@ func TestHazard63_AGroupOnFullDisksIsReadFromItsNewestLog(t *testing.T) {
 	} {
 		ends := make(logEnds)
 		for i, e := range c.ends {
-			ends[ident.NodeID(i+1)] = map[ident.GroupID]engine.LogEnd{7: {Last: e.index, Durable: e.index, DurableTerm: e.term, Member: ident.MemberID(i + 1)}}
+			end := engine.LogEnd{Last: e.index, Durable: e.index, DurableTerm: e.term, Member: ident.MemberID(i + 1)}
+			ends[ident.NodeID(i+1)] = sortedEnds(endsByGroup{7: end})
 		}
 		if got, _ := newestLogs(g, ends); !slices.Equal(got, c.want) {
 			t.Errorf("%v: nodes %v, want %v", c.ends, got, c.want)
@@ -96,7 +97,7 @@ func TestABackupSeesFullDisksWithoutHeartbeats(t *testing.T) {
 	none, all := func(ident.NodeID) bool { return false }, func(ident.NodeID) bool { return true }
 	ends := make(logEnds)
 	for _, m := range members {
-		ends[m.Node] = map[ident.GroupID]engine.LogEnd{noGroup: {Full: true}}
+		ends[m.Node] = sortedEnds(endsByGroup{noGroup: {Full: true}})
 		if got, want := ends.stopped(g, none, all), len(ends) >= 2; got != want {
 			t.Errorf("with %d full disks, stopped is %t", len(ends), got)
 		}

@@ -21,7 +21,7 @@ import (
 type JournalRequest struct {
 	// Since has the positions of the parent. The answer is a journalAnswer.
 	Since *backup.Marks `msgpack:",omitempty"`
-	// Ends asks for the log ends of these groups.
+	// Ends asks for the log ends of these groups, which are in ascending order. The answer is a nodeEnds.
 	Ends packedGroups `msgpack:",omitempty"`
 	// Records asks for the keys in the journal of the catalog.
 	Records *recordsRequest `msgpack:",omitempty"`
@@ -49,11 +49,11 @@ const manyEnds = 100_000
 
 func (ctl *Backups) serveJournal(ctx context.Context, r *JournalRequest) (_ []byte, err error) {
 	if len(r.Ends) > 0 {
-		ends, err := ctl.Directory.LogEndsOf(ctx, r.Ends)
-		if err != nil {
-			return nil, err
-		}
-		return rpc.Encoded(packEnds(ctl.processEnd(), r.Ends, ends), nil)
+		packed := appendEnd(make([]byte, 0, usualEndBytes*len(r.Ends)), noGroup, ctl.processEnd())
+		err := ctl.Directory.LogEndsOf(ctx, r.Ends, func(g ident.GroupID, end engine.LogEnd) {
+			packed = appendEnd(packed, g, end)
+		})
+		return rpc.Encoded(packed, err)
 	}
 	if r.Records != nil {
 		var a recordsAnswer
@@ -145,7 +145,7 @@ func (ctl *Backups) logEndsOf(ctx context.Context, j *journals, groups []backup.
 	ends := make(logEnds)
 	if len(groups) == 0 {
 		for node, at := range j.positions {
-			ends[node] = map[ident.GroupID]engine.LogEnd{noGroup: {Boot: at.Boot}}
+			ends[node] = sortedEnds(endsByGroup{noGroup: {Boot: at.Boot}})
 		}
 		return ends
 	}
@@ -153,9 +153,12 @@ func (ctl *Backups) logEndsOf(ctx context.Context, j *journals, groups []backup.
 	for i := range groups {
 		r.Ends[i] = groups[i].ID
 	}
+	slices.Sort(r.Ends)
 	request := rpc.EncodeRequest(rpc.OpForward, Request{Journal: r})
-	rpc.AskAll(ctx, ctl.Client, j.nodes(), request, rpc.ServeTimeout, func(node ident.NodeID, has packedEnds, err error) {
-		ends.take(node, has, err)
+	rpc.AskAll(ctx, ctl.Client, j.nodes(), request, rpc.ServeTimeout, func(node ident.NodeID, has nodeEnds, err error) {
+		if err == nil {
+			ends[node] = has
+		}
 	})
 	return ends
 }
@@ -164,7 +167,7 @@ func (ctl *Backups) logEndsOf(ctx context.Context, j *journals, groups []backup.
 func (j *journals) confirmed(ends logEnds) map[ident.NodeID]backup.Position {
 	positions := maps.Clone(j.positions)
 	maps.DeleteFunc(positions, func(node ident.NodeID, at backup.Position) bool {
-		return ends[node][noGroup].Boot != at.Boot
+		return ends[node].of(noGroup).Boot != at.Boot
 	})
 	return positions
 }
@@ -176,7 +179,7 @@ func settledFrom(g *catalog.Group, ends logEnds, marks *backup.Marks) uint64 {
 		return 0
 	}
 	for _, m := range g.Configured() {
-		if _, marked := marks.Journals[m.Node]; marked && ends[m.Node][g.ID].Member != m.ID {
+		if _, marked := marks.Journals[m.Node]; marked && ends[m.Node].of(g.ID).Member != m.ID {
 			return 0
 		}
 	}

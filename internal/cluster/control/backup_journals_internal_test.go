@@ -7,7 +7,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -37,7 +36,8 @@ func TestHazard489_AFirstPositionIsFollowedByAnotherRound(t *testing.T) {
 
 func TestHazard489_APositionCountsOnlyWithTheLogEndsOfItsProcess(t *testing.T) {
 	j := journals{positions: positionsOf(5, 1, 2, 3)}
-	if got := j.confirmed(logEnds{1: {noGroup: {Boot: 5}}, 2: {noGroup: {Boot: 6}}}); !maps.Equal(got, positionsOf(5, 1)) {
+	ends := logEnds{1: sortedEnds(endsByGroup{noGroup: {Boot: 5}}), 2: sortedEnds(endsByGroup{noGroup: {Boot: 6}})}
+	if got := j.confirmed(ends); !maps.Equal(got, positionsOf(5, 1)) {
 		t.Error(got)
 	}
 }
@@ -61,7 +61,7 @@ func TestHazard489_AStateIsSettledIfNoMemberWithAPositionMayHaveMore(t *testing.
 		g := &catalog.Group{ID: 7, Membership: &catalog.Membership{Target: members, Progress: progress}}
 		ends := make(logEnds)
 		for i, last := range c.ends {
-			ends[members[i].Node] = map[ident.GroupID]engine.LogEnd{7: {Last: last, Member: members[i].ID}}
+			ends[members[i].Node] = sortedEnds(endsByGroup{7: {Last: last, Member: members[i].ID}})
 		}
 		if got := settledFrom(g, ends, &backup.Marks{Journals: positionsOf(1, c.marked...)}); got != c.want {
 			t.Errorf("%s: a state is settled from index %d, want %d", c.what, got, c.want)

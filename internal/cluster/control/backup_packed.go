@@ -2,6 +2,7 @@ package control
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -35,50 +36,33 @@ func (p *packedGroups) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// packedEnds has the log ends of one node, as packEnds has written them.
-type packedEnds map[ident.GroupID]engine.LogEnd
+// endNumbers is how many varints appendEnd writes, and usualEndBytes is their size for a small group.
+const endNumbers, usualEndBytes = 9, 16
 
-// endNumbers is how many varints one entry of packedEnds takes.
-const endNumbers = 9
-
-// packEnds encodes the end of the process under noGroup, and the ends of some groups. It leaves out zero ends.
-func packEnds(process engine.LogEnd, groups []ident.GroupID, ends []engine.LogEnd) []byte {
-	count := 1
-	for _, e := range ends {
-		if e != (engine.LogEnd{}) {
-			count++
-		}
-	}
-	b := appendEnd(binary.AppendUvarint(make([]byte, 0, 16*count), uint64(count)), noGroup, process)
-	for i, e := range ends {
-		if e != (engine.LogEnd{}) {
-			b = appendEnd(b, groups[i], e)
-		}
-	}
-	return b
-}
-
+// appendEnd encodes one end of a nodeEnds.
 func appendEnd(b []byte, g ident.GroupID, e engine.LogEnd) []byte {
 	return binfmt.AppendNumbers(b, uint64(g), e.Last, e.Config, e.Durable, e.DurableTerm, uint64(e.Member), e.Boot,
 		uint64(binfmt.ByteOf(e.Tail)), uint64(binfmt.ByteOf(e.Full)))
 }
 
 // UnmarshalBinary implements encoding.BinaryUnmarshaler.
-func (p *packedEnds) UnmarshalBinary(b []byte) error {
-	r := binfmt.Reader{Rest: b}
-	count := r.Uvarint()
-	if count > uint64(len(b)/endNumbers) {
-		return binfmt.ErrMalformed
+func (n *nodeEnds) UnmarshalBinary(b []byte) error {
+	numbers := 0
+	for _, c := range b {
+		if c < 0x80 { // the last byte of a varint
+			numbers++
+		}
 	}
-	*p = make(packedEnds, count)
-	for range count {
-		g := ident.GroupID(r.Uvarint())
-		(*p)[g] = engine.LogEnd{
+	count, r := numbers/endNumbers, binfmt.Reader{Rest: b}
+	*n = nodeEnds{groups: make([]ident.GroupID, count), ends: make([]engine.LogEnd, count)}
+	for i := range count {
+		n.groups[i] = ident.GroupID(r.Uvarint())
+		n.ends[i] = engine.LogEnd{
 			Last: r.Uvarint(), Config: r.Uvarint(), Durable: r.Uvarint(), DurableTerm: r.Uvarint(),
 			Member: ident.MemberID(r.Uvarint()), Boot: r.Uvarint(), Tail: r.Uvarint() != 0, Full: r.Uvarint() != 0,
 		}
 	}
-	if r.Failed || len(r.Rest) > 0 {
+	if r.Failed || len(r.Rest) > 0 || !slices.IsSorted(n.groups) {
 		return binfmt.ErrMalformed
 	}
 	return nil

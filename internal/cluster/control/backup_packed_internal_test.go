@@ -1,8 +1,6 @@
 package control
 
 import (
-	"encoding/binary"
-	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -22,11 +20,26 @@ func TestPackedEndsKeepEveryField(t *testing.T) {
 		} else {
 			field.SetUint(math.MaxUint64)
 		}
-		packed := packEnds(engine.LogEnd{Boot: 1}, []ident.GroupID{7, math.MaxUint64}, []engine.LogEnd{{}, end})
-		sent := packedEnds{noGroup: {Boot: 1}, math.MaxUint64: end}
-		if got, err := rpc.Decoded[packedEnds](rpc.Encoded(packed, nil)); err != nil || !maps.Equal(got, sent) {
+		sent := sortedEnds(endsByGroup{noGroup: {Boot: 1}, math.MaxUint64: end})
+		got, err := rpc.Decoded[nodeEnds](rpc.Encoded(packEnds(sent), nil))
+		if _, told := got.find(7); err != nil || !reflect.DeepEqual(got, sent) || told || got.of(math.MaxUint64) != end {
 			t.Errorf("sent %+v, got %+v: %v", sent, got, err)
 		}
+	}
+}
+
+func packEnds(n nodeEnds) (b []byte) {
+	for i, g := range n.groups {
+		b = appendEnd(b, g, n.ends[i])
+	}
+	return b
+}
+
+// A search would miss some of them.
+func TestEndsOutOfOrderAreRefused(t *testing.T) {
+	packed := packEnds(nodeEnds{groups: []ident.GroupID{8, 7}, ends: make([]engine.LogEnd, 2)})
+	if err := new(nodeEnds).UnmarshalBinary(packed); err == nil {
+		t.Error("they were accepted")
 	}
 }
 
@@ -44,7 +57,7 @@ func TestPackedGroupsTravelInRequests(t *testing.T) {
 }
 
 func FuzzPacked(f *testing.F) {
-	whole := packEnds(engine.LogEnd{}, []ident.GroupID{7}, []engine.LogEnd{{Last: 300, Tail: true}})
+	whole := packEnds(sortedEnds(endsByGroup{noGroup: {}, 7: {Last: 300, Tail: true}}))
 	f.Add(whole)
 	f.Add(whole[:8])
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0x7f})
@@ -55,15 +68,11 @@ func FuzzPacked(f *testing.F) {
 				t.Errorf("the groups %x became %x", b, again)
 			}
 		}
-		var ends, again packedEnds
+		var ends, again nodeEnds
 		if ends.UnmarshalBinary(b) != nil {
 			return
 		}
-		encoded := binary.AppendUvarint(nil, uint64(len(ends)))
-		for g, e := range ends {
-			encoded = appendEnd(encoded, g, e)
-		}
-		if err := again.UnmarshalBinary(encoded); err != nil || !maps.Equal(again, ends) {
+		if err := again.UnmarshalBinary(packEnds(ends)); err != nil || !reflect.DeepEqual(again, ends) {
 			t.Errorf("the ends %v became %v: %v", ends, again, err)
 		}
 	})

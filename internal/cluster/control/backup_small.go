@@ -40,6 +40,12 @@ type SmallRequest struct {
 	Groups packedGroups
 	Least  []uint64 // for each group, the index that the member must have applied
 	Share  int      // how many requests share smallAnswer, if they are more than one
+	// NoSessions is set for a series, which compares few hashes. See applier.SmallRead.
+	NoSessions bool
+}
+
+func (r *SmallRequest) read() applier.SmallRead {
+	return applier.SmallRead{Cut: r.Cut, Limit: smallBytes, NoSessions: r.NoSessions}
 }
 
 // serveSmall returns an answer in a buffer, which the caller releases.
@@ -82,7 +88,7 @@ func (a *smallAnswerer) addIdle() (waiting []int) {
 		}
 		if a.Retired.Has(g) {
 			a.add(at, applier.SmallState{})
-		} else if s, done := a.Snapshots.ReadIdle(&scratch, g, a.request.Cut, smallBytes); done {
+		} else if s, done := a.Snapshots.ReadIdle(&scratch, g, a.request.read()); done {
 			a.add(at, s)
 		} else {
 			waiting = append(waiting, at)
@@ -99,7 +105,7 @@ func (a *smallAnswerer) addWaiting(ctx context.Context, waiting []int) {
 		}
 		ctx, cancel := a.Exec.WithTimeout(ctx, smallTimeout) // a call of the object may hang
 		defer cancel()
-		s, err := a.Snapshots.ReadSmall(ctx, a.request.Groups[waiting[i]], a.request.Cut, smallBytes)
+		s, err := a.Snapshots.ReadSmall(ctx, a.request.Groups[waiting[i]], a.request.read())
 		if err != nil {
 			s = applier.SmallState{}
 		}

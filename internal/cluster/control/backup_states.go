@@ -141,7 +141,7 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 func (ends logEnds) stopped(g *catalog.Group, isFull, hears func(ident.NodeID) bool) bool {
 	able, full := 0, 0
 	for _, m := range g.Configured() {
-		if ends[m.Node][noGroup].Full || isFull(m.Node) {
+		if ends[m.Node].of(noGroup).Full || isFull(m.Node) {
 			full++
 		} else if hears(m.Node) {
 			able++
@@ -159,7 +159,7 @@ func newestLogs(g *catalog.Group, ends logEnds) (nodes []ident.NodeID, last uint
 	var term uint64
 	answers := 0
 	for _, m := range g.Configured() {
-		end := ends[m.Node][g.ID]
+		end := ends[m.Node].of(g.ID)
 		if end.DurableTerm == 0 || end.Member != m.ID {
 			continue
 		}
@@ -233,7 +233,7 @@ func (s *states) complete(g *catalog.Group) (nodes []ident.NodeID) {
 	last := lastIndex(g, s.ends)
 	var costly []ident.NodeID
 	for _, m := range g.Configured() {
-		switch end := s.ends[m.Node][g.ID]; {
+		switch end := s.ends[m.Node].of(g.ID); {
 		case last == 0 || end.Last != last:
 		case end.Tail && m.Node == s.ID:
 			costly = slices.Insert(costly, 0, m.Node)

@@ -23,7 +23,9 @@ type Memory struct {
 }
 
 // None has no rows.
-var None Reader = new(Memory)
+var None Reader = noRows
+
+var noRows = new(Memory) // never changed
 
 type keySpace struct {
 	tree     any   // see treeOf

@@ -35,12 +35,12 @@ const (
 // scratchBytes is enough for the frames of a small object, of which a backup writes very many.
 const scratchBytes = 4 << 10
 
-// Write writes a snapshot of the present rows, and of an earlier version unless that is nil.
+// Write writes a snapshot of the present rows, which may be nil, and of an earlier version unless that is nil.
 func Write(w io.Writer, earlier, present *Memory) error {
 	scratch := bufpool.New(scratchBytes)
 	defer scratch.Release()
 	f := framer{w: w, frame: scratch.Bytes}
-	f.difference(f.marked(earlier), present)
+	f.difference(f.marked(earlier), cmp.Or(present, noRows))
 	f.word(frameEnd)
 	return f.err
 }
@@ -48,7 +48,7 @@ func Write(w io.Writer, earlier, present *Memory) error {
 // WritePrefix writes what gives any snapshot that follows it an earlier version.
 func WritePrefix(w io.Writer, earlier *Memory) error {
 	f := framer{w: w}
-	f.difference(f.marked(earlier), new(Memory))
+	f.difference(f.marked(earlier), noRows)
 	return f.err
 }
 
@@ -63,9 +63,10 @@ type framer struct {
 // marked writes an earlier version, if there is one, and returns the rows that a reader has then.
 func (f *framer) marked(earlier *Memory) *Memory {
 	if earlier == nil {
-		return new(Memory)
+		return noRows
 	}
-	if f.difference(new(Memory), earlier); earlier.Disk() != nil {
+	f.difference(noRows, earlier)
+	if earlier.Disk() != nil {
 		f.word(frameCheckedMark)
 	} else {
 		f.word(frameMark)

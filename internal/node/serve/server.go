@@ -214,7 +214,11 @@ func (s *Server) serve(reply func([]byte), timeout time.Duration, f func(context
 		if s.Exec.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, rpc.ErrClosed)) {
 			err = rpc.ErrInterrupted
 		}
-		reply(answer(body, err))
+		if err != nil {
+			reply(rpc.AnswerFor(err))
+		} else {
+			rpc.ReplyWith(reply, body)
+		}
 	}) {
 		reply(rpc.AnswerFor(engine.ErrStopped))
 	}

@@ -88,31 +88,31 @@ func (h *Snapshots) OpenOvertaken(g ident.GroupID, number uint64) io.ReadCloser 
 // ReadIdle is ReadSmall for an object in memory that has nothing to do. It never waits, and is not done for any
 // other group. The body is in scratch.
 func (h *Snapshots) ReadIdle(
-	scratch *bytes.Buffer, g ident.GroupID, cut uint64, limit int64,
+	scratch *bytes.Buffer, g ident.GroupID, r applier.SmallRead,
 ) (_ applier.SmallState, done bool) {
 	m := h.member(g)
-	if m == nil || h.appliers.LongCut.Find(g, cut) != nil {
+	if m == nil || h.appliers.LongCut.Find(g, r.Cut) != nil {
 		return applier.SmallState{}, false
 	}
-	return m.applier.Snapshots.EncodeIdle(scratch, cut, limit)
+	return m.applier.Snapshots.EncodeIdle(scratch, r)
 }
 
-// ReadSmall returns the state of a group for the backup with a cut, if that has at most about limit bytes. An object in
-// memory takes no snapshot for it.
+// ReadSmall returns the state of a group for a backup, if it is small enough. An object in memory takes no
+// snapshot for it.
 func (h *Snapshots) ReadSmall(
-	ctx context.Context, g ident.GroupID, cut uint64, limit int64,
+	ctx context.Context, g ident.GroupID, r applier.SmallRead,
 ) (applier.SmallState, error) {
 	var none applier.SmallState
-	if saved := h.OpenOvertaken(g, cut); saved != nil {
+	if saved := h.OpenOvertaken(g, r.Cut); saved != nil {
 		defer saved.Close()
-		return readSmall(applier.SmallState{Saved: true}, saved, limit)
+		return readSmall(applier.SmallState{Saved: true}, saved, r.Limit)
 	}
 	if m := h.member(g); m != nil && m.applier.IsObject() {
-		if s, err := m.applier.Snapshots.EncodeObject(ctx, cut, limit); !errors.Is(err, applier.ErrUnloaded) {
+		if s, err := m.applier.Snapshots.EncodeObject(ctx, r); !errors.Is(err, applier.ErrUnloaded) {
 			return s, err
 		}
 	}
-	if size, _ := h.loader.directory.Size(g); size > limit {
+	if size, _ := h.loader.directory.Size(g); size > r.Limit {
 		return none, nil
 	}
 	info, present, err := h.OpenState(ctx, g)
@@ -120,14 +120,14 @@ func (h *Snapshots) ReadSmall(
 		return none, err
 	}
 	defer present.Close()
-	state, saved, _, err := backupcut.AtCut(present, cut)
+	state, saved, _, err := backupcut.AtCut(present, r.Cut)
 	if err == nil && !saved {
 		state, err = backupcut.Strip(state)
 	}
 	if err != nil {
 		return none, err
 	}
-	return readSmall(applier.SmallState{Index: info.Index, Saved: saved}, state, limit)
+	return readSmall(applier.SmallState{Index: info.Index, Saved: saved}, state, r.Limit)
 }
 
 func readSmall(s applier.SmallState, body io.Reader, limit int64) (_ applier.SmallState, err error) {

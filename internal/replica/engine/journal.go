@@ -97,46 +97,63 @@ func (h *Directory) Uncommitted(ctx context.Context) (groups []ident.GroupID, _ 
 	return slices.DeleteFunc(groups, ident.GroupID.IsCatalog), nil
 }
 
-// endsPerTurn is how many log ends an event loop reports before it serves calls again.
-const endsPerTurn = 4096
+// endsPerTurn is how many log ends an event loop reports at most before it serves calls again.
+const endsPerTurn = 8192
 
-// LogEndsOf is LogEnds for some groups. The result has their order, and a zero value for a member that is left out.
-func (h *Directory) LogEndsOf(ctx context.Context, groups []ident.GroupID) ([]LogEnd, error) {
-	type wanted struct {
-		*member
-		at int
-	}
-	loaded := make(map[*eventLoop][]wanted)
-	for at, g := range groups {
-		if m := h.member(g); m != nil {
-			loaded[m.loop] = append(loaded[m.loop], wanted{m, at})
+// LogEndsOf is LogEnds for some groups. It passes the ends to use in the order of the groups.
+func (h *Directory) LogEndsOf(ctx context.Context, groups []ident.GroupID, use func(ident.GroupID, LogEnd)) error {
+	members := make([]*member, min(len(groups), endsPerTurn))
+	ends := make([]LogEnd, len(members))
+	for some := range slices.Chunk(groups, endsPerTurn) {
+		clear(ends)
+		for i, g := range some {
+			members[i] = h.member(g)
 		}
-	}
-	ends := make([]LogEnd, len(groups))
-	for _, l := range h.loops {
-		for some := range slices.Chunk(loaded[l], endsPerTurn) {
-			_, err := ask(ctx, l, func() (none struct{}, _ error) {
-				for _, m := range some {
-					if m.running() {
-						ends[m.at] = m.logEnd()
-					}
-				}
-				return none, nil
-			})
-			if err != nil {
-				return nil, err // the event loop may still write to the slice
+		if err := h.askLogEnds(ctx, members[:len(some)], ends); err != nil {
+			return err
+		}
+		for i, g := range some {
+			if ends[i] == (LogEnd{}) { // after the event loops, as in LogEnds
+				ends[i] = h.logEndIfUnloaded(g)
+			}
+			if ends[i] != (LogEnd{}) {
+				use(g, ends[i])
 			}
 		}
 	}
-	for at, g := range groups { // after the event loops, as in LogEnds
-		if ends[at] != (LogEnd{}) {
+	return nil
+}
+
+// askLogEnds sets the ends of the members that are running. Members may be nil. After an error, an event loop may still
+// use both slices.
+func (h *Directory) askLogEnds(ctx context.Context, members []*member, ends []LogEnd) error {
+	for _, l := range h.loops {
+		isHere := func(m *member) bool { return m != nil && m.loop == l }
+		if !slices.ContainsFunc(members, isHere) {
 			continue
 		}
-		if _, u := h.find(g); u != nil && !u.Common.Changing {
-			ends[at] = unloadedLogEnd(&u.Numbers, u.Common)
+		_, err := ask(ctx, l, func() (none struct{}, _ error) {
+			for i, m := range members {
+				if isHere(m) && m.running() {
+					ends[i] = m.logEnd()
+				}
+			}
+			return none, nil
+		})
+		if err != nil {
+			return err
 		}
 	}
-	return ends, nil
+	return nil
+}
+
+func (h *Directory) logEndIfUnloaded(g ident.GroupID) LogEnd {
+	v := h.members.View()
+	defer v.Close()
+	if n, c := v.Unloaded(g); n != nil && !c.Changing {
+		return unloadedLogEnd(n, c)
+	}
+	return LogEnd{}
 }
 
 func (m *member) logEnd() LogEnd {

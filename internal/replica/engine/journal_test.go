@@ -18,11 +18,10 @@ func TestHazard489_UnloadedFollowersJournalTheirTails(t *testing.T) {
 	o.eventually("the follower takes a call without a load", func() bool {
 		position, _, _ := d.Appended(0)
 		loads := o.counts(2).Loads
-		before, _ := d.LogEndsOf(t.Context(), []ident.GroupID{g1})
+		before := lastIndexOf(t, d, g1)
 		o.call("step")
 		o.awaitUnloaded(g1, 1, 2, 3)
-		after, _ := d.LogEndsOf(t.Context(), []ident.GroupID{g1})
-		if o.counts(2).Loads != loads || after[0].Last == before[0].Last {
+		if lastIndexOf(t, d, g1) == before || o.counts(2).Loads != loads {
 			return false
 		}
 		if _, groups, known := d.Appended(position); !known || !slices.Equal(groups, []ident.GroupID{g1}) {
@@ -37,16 +36,27 @@ func TestLogEndsOfManyGroupsKeepTheirOrder(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
-	groups := slices.Repeat([]ident.GroupID{g1, g1 + 1}, endsPerTurn+1)
-	ends, err := c.host(1).Directory.LogEndsOf(t.Context(), groups)
-	if err != nil || len(ends) != len(groups) {
-		t.Fatalf("%d ends of %d groups: %v", len(ends), len(groups), err)
-	}
-	for i, end := range ends {
-		if (end.Last > 0) != (groups[i] == g1) {
-			t.Fatalf("end %d, of group %s, is %+v", i, groups[i], end)
+	c.add(g1+1, "sum", drowsy(), 1)
+	c.command(g1+1, Proposal{Body: number(1)})
+	c.awaitUnloaded(g1+1, 1)
+	var told []ident.GroupID
+	asked := slices.Repeat([]ident.GroupID{g1, g1 + 2, g1 + 1}, endsPerTurn)
+	err := c.host(1).Directory.LogEndsOf(t.Context(), asked, func(g ident.GroupID, end LogEnd) {
+		if told = append(told, g); end.Last == 0 || (end.DurableTerm > 0) != (g == g1) {
+			t.Fatalf("end %d, of group %s, is %+v", len(told), g, end)
 		}
+	})
+	if err != nil || !slices.Equal(told, slices.Repeat([]ident.GroupID{g1, g1 + 1}, endsPerTurn)) {
+		t.Errorf("%d ends, or in the wrong order: %v", len(told), err)
 	}
+}
+
+func lastIndexOf(t *testing.T, d *Directory, g ident.GroupID) (last uint64) {
+	t.Helper()
+	if err := d.LogEndsOf(t.Context(), []ident.GroupID{g}, func(_ ident.GroupID, e LogEnd) { last = e.Last }); err != nil {
+		t.Fatal(err)
+	}
+	return last
 }
 
 // The member acknowledges such an entry when its leader repeats it, and writes nothing then.

@@ -15,6 +15,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -301,6 +302,14 @@ var remoteErrors = [...]error{
 
 // AnswerBody makes the answer of a request that succeeded.
 func AnswerBody(b []byte) []byte { return append([]byte{byte(answerOK)}, b...) }
+
+// ReplyWith is reply(AnswerBody(body)) without garbage, for bodies that may be large. reply must not keep its argument.
+func ReplyWith(reply func([]byte), body []byte) {
+	b := bufpool.New(1 + len(body))
+	defer b.Release()
+	b.Bytes = append(append(b.Bytes, byte(answerOK)), body...)
+	reply(b.Bytes)
+}
 
 // AnswerFor makes the answer of a request that failed.
 func AnswerFor(err error) []byte {

@@ -132,6 +132,29 @@ func TestHazard221_AnotherGroupRefusesTheCommand(t *testing.T) {
 	}
 }
 
+// The head has to keep the horizon, or the other group would apply the commands again.
+func TestHazard221_AnotherGroupBeginsAlikeWithoutTheSessions(t *testing.T) {
+	shop := newShop(group.DefineObject[cart])
+	old := newState(shop)
+	apply(t, old, plain(someTime, raiseItem))
+	if out := apply(t, old, evaluate(t, old, someTime, shop.implicit(1, 5, 0)).Entry)[0]; !out.Ran {
+		t.Fatal(out.Refusal)
+	}
+	var short bytes.Buffer
+	old.WriteHeadWithoutSessions(&short)
+	want, err := newState(shop).Transplant(bytes.NewReader(old.Head()), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := newState(shop).Transplant(bytes.NewReader(short.Bytes()), 0)
+	if err != nil || !bytes.Equal(got, want) || short.Len() >= len(old.Head()) {
+		t.Errorf("a head of %d bytes instead of %d becomes %x, want %x: %v", short.Len(), len(old.Head()), got, want, err)
+	}
+	if _, err := newState(shop).readHead(&short, true); err == nil {
+		t.Error("the group itself continues without its sessions")
+	}
+}
+
 func TestOlderRulesKnowNoImplicitSession(t *testing.T) {
 	shop := newShop(group.Define[cart])
 	if out := apply(t, newState(shop), plain(someTime, shop.implicit(1, 5, 0)))[0]; !errors.Is(out.Refusal, group.ErrSessionExpired) {

@@ -2,7 +2,6 @@ package rsm
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
 
@@ -29,7 +28,7 @@ func (s *State) Capture(rules int) (write func(io.Writer) error, inPlace bool, e
 func (s *State) WriteBody(w io.Writer, rules int) error {
 	write, _, err := s.CaptureMachine(rules)
 	if err == nil && s.hasRows() {
-		err = rows.Write(w, s.Cut.Rows(), cmp.Or(s.Object.Store(), new(rows.Memory)))
+		err = rows.Write(w, s.Cut.Rows(), s.Object.Store())
 	}
 	if err != nil {
 		return err

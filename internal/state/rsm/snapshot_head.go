@@ -46,16 +46,25 @@ var sections = [...]section{
 }
 
 // Head encodes everything but the rows and the machine, which Capture writes.
-func (s *State) Head() []byte { return s.appendHead(make([]byte, 0, 384)) }
+func (s *State) Head() []byte { return s.appendHead(make([]byte, 0, 384), true) }
 
 // WriteHead appends what Head returns.
-func (s *State) WriteHead(b *bytes.Buffer) { b.Write(s.appendHead(b.AvailableBuffer())) }
+func (s *State) WriteHead(b *bytes.Buffer) { b.Write(s.appendHead(b.AvailableBuffer(), true)) }
 
-func (s *State) appendHead(to []byte) []byte {
+// WriteHeadWithoutSessions is WriteHead for a state with which only another group can begin. That group skips the
+// sessions. This one would refuse their empty section as damaged.
+func (s *State) WriteHeadWithoutSessions(b *bytes.Buffer) {
+	b.Write(s.appendHead(b.AvailableBuffer(), false))
+}
+
+func (s *State) appendHead(to []byte, withSessions bool) []byte {
 	fixed := snaphead.Fixed{Index: s.Index, Time: s.Time, Sealed: s.Sealed, Rules: s.Rules, RowsFollow: s.hasRows()}
 	b := snaphead.NewBuilder(to, fixed)
 	for i := range sections {
-		if section := &sections[i]; section.present == nil || section.present(s) {
+		switch section := &sections[i]; {
+		case section.tag == snaphead.SectionSessions && !withSessions:
+			b.Add(section.tag, func(b []byte) []byte { return b })
+		case section.present == nil || section.present(s):
 			b.Add(section.tag, func(b []byte) []byte { return section.append(s, b) })
 		}
 	}

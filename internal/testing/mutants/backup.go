@@ -12,13 +12,13 @@ var backupMutants = append([]Mutant{
 		CaughtBy: "./fleet -run ^TestHazard63_ARestoredFleetGivesNothingTwice$",
 	},
 	{
-		Name: "member-that-is-behind-says-that-nothing-changed", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
+		Name: "member-that-is-behind-says-that-nothing-changed", Hazard: 63, File: backupEnds, Level: ByTest,
 		Old: "last = max(last, end.Last)", New: "last = end.Last",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/cluster/control -run ^TestHazard63_EachMemberSaysWhatItHas$",
 	},
 	{
-		Name: "former-members-say-that-nothing-changed", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
+		Name: "former-members-say-that-nothing-changed", Hazard: 63, File: backupEnds, Level: ByTest,
 		Old: "if end.Config > g.ConfiguredIndex {", New: "if false {",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/cluster/control -run ^TestHazard63_EachMemberSaysWhatItHas$",
@@ -94,7 +94,7 @@ var backupMutants = append([]Mutant{
 		CaughtBy: "./internal/cluster/backup -run ^TestHazard63_AScheduleKeepsTheBackupsOfALostFleet$",
 	},
 	{
-		Name: "index-is-trusted-after-a-restart", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
+		Name: "index-is-trusted-after-a-restart", Hazard: 63, File: backupEnds, Level: ByTest,
 		Old: "if processes[node] == boot {", New: "if boot != 0 {",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/testing/integration/storage -run ^TestHazard63_ABackupSinceTheFolderWentBack$",
@@ -106,13 +106,13 @@ var backupMutants = append([]Mutant{
 		CaughtBy: "./internal/cluster/backup -run ^TestHazard63_StatesAreComparedWithTheBase$",
 	},
 	{
-		Name: "minority-says-that-nothing-changed", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
+		Name: "minority-says-that-nothing-changed", Hazard: 63, File: backupEnds, Level: ByTest,
 		Old: "if 2*answers <= len(g.Configured()) {", New: "if answers == 0 {",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/cluster/control -run ^TestHazard63_EachMemberSaysWhatItHas$",
 	},
 	{
-		Name: "new-member-answers-for-the-one-that-it-replaces", Hazard: 63, File: "internal/cluster/control/backup.go", Level: ByTest,
+		Name: "new-member-answers-for-the-one-that-it-replaces", Hazard: 63, File: backupEnds, Level: ByTest,
 		Old: "has && (end.Member == 0 || end.Member == m.ID)", New: "has",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/cluster/control -run ^TestHazard63_EachMemberSaysWhatItHas$",

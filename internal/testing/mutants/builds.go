@@ -21,7 +21,7 @@ var buildMutants = []Mutant{
 	},
 	{
 		Name: "snapshot-forgets-the-behavior", Hazard: 170, File: "internal/state/rsm/snapshot_head.go", Level: ByTest,
-		Old: "|| section.present(s) {", New: "|| section.present(s) && section.tag != snaphead.SectionBehavior {",
+		Old: "|| section.present(s):", New: "|| section.present(s) && section.tag != snaphead.SectionBehavior:",
 		Why: sameBuild, CaughtBy: "./internal/state/rsm -run ^TestHazard170_",
 	},
 	{

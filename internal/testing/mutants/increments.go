@@ -12,6 +12,7 @@ const (
 	engineJournal  = "internal/replica/engine/journal.go"
 	catalogJournal = "internal/state/catalog/journal.go"
 	backupJournals = "internal/cluster/control/backup_journals.go"
+	backupEnds     = "internal/cluster/control/backup_ends.go"
 	backupBatch    = "internal/cluster/control/backup_batch.go"
 	backupSmall    = "internal/cluster/control/backup_small.go"
 	inventory      = "internal/cluster/control/backup_inventory.go"
@@ -31,9 +32,9 @@ var incrementMutants = []Mutant{
 	inIncrements("position-outlasts-its-process", backupJournals,
 		" && r.Since.Journals[ctl.ID].Boot == ctl.Boot", "", "./fleet"),
 	inIncrements("position-counts-without-log-ends", backupJournals,
-		"ends[node][noGroup].Boot != at.Boot", "false", "./internal/cluster/control"),
+		"ends[node].of(noGroup).Boot != at.Boot", "false", "./internal/cluster/control"),
 	inIncrements("silent-member-settles-a-state", backupJournals,
-		"marked && ends[m.Node][g.ID].Member != m.ID", "marked && false", "./internal/cluster/control"),
+		"marked && ends[m.Node].of(g.ID).Member != m.ID", "marked && false", "./internal/cluster/control"),
 	inIncrements("saved-state-counts-as-settled", inventory,
 		"least == 0 || index < least", "least == 0", "./fleet"),
 	inIncrements("increment-trusts-a-minority-of-journals", inventory,
@@ -63,6 +64,14 @@ var incrementMutants = []Mutant{
 	inIncrements("increment-gives-a-leader-one-second", "internal/cluster/control/backup_states.go",
 		"int64(maxWaited - incrementWaited)", "int64(maxWaited + incrementWaited)", "./fleet"),
 	inIncrements("saved-state-has-the-present-index", backupSmall, "s.Index = 0\n", "_ = s\n", "./fleet"),
+	{
+		Name: "point-forgets-which-commands-were-applied", Hazard: 221, File: "internal/state/rsm/snapshot_head.go",
+		Old: "case section.tag == snaphead.SectionSessions &&", Level: ByTest,
+		New: "case section.tag == snaphead.SectionHorizon && !withSessions:\n" +
+			"case section.tag == snaphead.SectionSessions &&",
+		Why:      "no simulated caller repeats a command in a restored fleet",
+		CaughtBy: "./internal/state/rsm -run ^TestHazard221_",
+	},
 	inIncrements("fuzzy-base-passes-for-a-backup", "internal/cluster/backup/chain.go",
 		"if c.present.Head.Fuzzy {", "if false {", "./internal/cluster/backup"),
 }

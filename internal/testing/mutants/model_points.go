@@ -30,7 +30,7 @@ var pointMutants = []Mutant{
 	foundInPoints("increment-ignores-its-cut", 489, backupRun,
 		"return s.atCut(cut.number) }", "return s.fuzzy() }", "calls"),
 	foundInPoints("idle-object-ignores-the-cut", 489, backupSmall,
-		"ReadIdle(&scratch, g, a.request.Cut,", "ReadIdle(&scratch, g, 1<<64-1,", "calls"),
+		"&scratch, g, a.request.read()", "&scratch, g, applier.SmallRead{Cut: 1<<64 - 1, Limit: smallBytes}", "calls"),
 	foundInPoints("batch-takes-a-member-that-is-behind", 489, backupSmall,
 		"s.Index < a.request.Least[at]", "false", "calls"),
 	{

@@ -21,7 +21,7 @@ var sessionMutants = []Mutant{
 	},
 	{
 		Name: "snapshot-forgets-the-horizon", Hazard: 220, File: "internal/state/rsm/snapshot_head.go", Level: ByTest,
-		Old: "|| section.present(s) {", New: "|| section.present(s) && section.tag != snaphead.SectionHorizon {",
+		Old: "|| section.present(s):", New: "|| section.present(s) && section.tag != snaphead.SectionHorizon:",
 		Why:      "a member must restore a snapshot between the end of a session and a repeated command",
 		CaughtBy: "./internal/state/rsm -run ^TestHazard220_",
 	},

@@ -1,7 +1,6 @@
 package series
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 )
@@ -34,7 +34,7 @@ func isStorage(err error) bool {
 
 // A spool keeps a file in memory. If the file outgrows it, the upload begins under the name that is known so far.
 type spool struct {
-	blocks [][]byte // one slice would be copied again and again as it grows
+	buffer bufpool.Chain
 	limit  int
 	budget int64
 	size   int64
@@ -53,24 +53,17 @@ func (s *spool) Write(b []byte) (int, error) {
 	case s.stream != nil:
 		_, s.err = s.stream.Write(b)
 	case s.size <= int64(s.limit):
-		s.blocks = append(s.blocks, bytes.Clone(b))
+		s.buffer.Write(b)
 	default:
 		s.stream = s.begin()
-		s.err, s.blocks = writeAll(s.stream, append(s.blocks, b)), nil
+		s.buffer.Write(b)
+		s.err = s.buffer.CopyTo(s.stream)
+		s.buffer.Release()
 	}
 	if s.err != nil {
 		return 0, s.err
 	}
 	return len(b), nil
-}
-
-func writeAll(to io.Writer, blocks [][]byte) error {
-	for _, b := range blocks {
-		if _, err := to.Write(b); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // stream begins an upload. The caller writes the content, and must call finish with the error of making it.
@@ -123,7 +116,7 @@ func (w *Writer) write(ctx context.Context, t *task, retrying func(error)) (o ou
 	if finish != nil {
 		if err = finish(err); err == nil && o.point.ID != "" {
 			o.point = o.point.mark()
-			err = w.put(ctx, o.point.Name(), nil, retrying)
+			err = w.put(ctx, o.point.Name(), new(bufpool.Chain), retrying)
 		}
 		return o, err
 	}
@@ -133,7 +126,7 @@ func (w *Writer) write(ctx context.Context, t *task, retrying func(error)) (o ou
 	if o.point.ID != "" {
 		o.file = o.point
 	}
-	return o, w.put(ctx, o.file.Name(), to.blocks, retrying)
+	return o, w.put(ctx, o.file.Name(), &to.buffer, retrying)
 }
 
 func (w *Writer) encode(ctx context.Context, to io.Writer, t *task) (link backup.Link, err error) {
@@ -169,11 +162,15 @@ func flawOf(link *backup.Link, before, after Fleet) string {
 
 // put stores a file from memory. It repeats the upload for a while, because that costs the fleet nothing, whereas each
 // new increment would be larger than the last.
-func (w *Writer) put(ctx context.Context, name string, content [][]byte, retrying func(error)) error {
+func (w *Writer) put(ctx context.Context, name string, content *bufpool.Chain, retrying func(error)) error {
 	ctx, cancel := w.Exec.WithTimeout(ctx, grace/4)
 	defer cancel()
-	for pause := 250 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
-		err := w.store(ctx, name, func(to io.Writer) error { return writeAll(to, content) }, retrying)
+	const firstPause = 250 * time.Millisecond
+	for pause := firstPause; ; pause = min(2*pause, 5*time.Second) {
+		err := w.store(ctx, name, content.CopyTo, retrying)
+		if err == nil && pause == firstPause { // a store that has given up on an upload might still be reading it
+			content.Release()
+		}
 		if err == nil || errors.Is(err, fs.ErrExist) { // only an earlier attempt can have used the name
 			return nil
 		}

@@ -82,6 +82,14 @@ func (v View) Find(g ident.GroupID) (Member, *Unloaded) {
 	return nil, v.t.unloaded.get(g)
 }
 
+// Unloaded is Find for only an unloaded member, without a copy. The results must not be changed, or used after Close.
+func (v View) Unloaded(g ident.GroupID) (*Numbers, *Common) {
+	if row := v.t.unloaded.row(g); row != nil && v.t.members[g] == nil {
+		return &row.Numbers, v.t.unloaded.commonOf(row)
+	}
+	return nil, nil
+}
+
 // Member returns a member that is in memory, or nil.
 func (v View) Member(g ident.GroupID) Member { return v.t.members[g] }
 
