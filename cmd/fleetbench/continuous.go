@@ -139,7 +139,8 @@ func (b *continuous) run(cmd *cobra.Command) error {
 		return err
 	}
 	l.Clients, l.Rate = b.clients, 0
-	if err := b.start(ctx, l); err != nil {
+	// The rate rises at first, as more objects stay in memory. That would count against the backups, which come first.
+	if err := cmp.Or(b.start(ctx, l), sleep(ctx, b.round)); err != nil {
 		return err
 	}
 	return b.compare(ctx)
