@@ -11,13 +11,21 @@ import (
 )
 
 const (
-	// stallAfter is how long a store may take to accept some bytes. A slow link needs minutes for one part of an upload.
+	// stallAfter is how long a store may take to accept the first bytes.
 	stallAfter = 5 * time.Minute
-	// finishRate, in bytes a second, gives a store more time to finish a large file.
+	// A store may buffer mostBuffered bytes, such as two parts of an upload to S3, and send them at slowRate.
+	mostBuffered = 192 << 20
+	slowRate     = 64 << 10
+	// finishRate gives a store more time to finish a large file. Both rates are in bytes a second.
 	finishRate = 16 << 20
 )
 
-var errStalled = storageError{errors.New("the store has accepted nothing for five minutes")}
+var errStalled = storageError{errors.New("the store has accepted nothing for at least five minutes")}
+
+// patience returns how long a store may block after it has accepted some bytes.
+func patience(written int64) time.Duration {
+	return stallAfter + time.Duration(min(written, mostBuffered)/slowRate+written/finishRate)*time.Second
+}
 
 // store is Store.Write, but cancels a write that hangs. A store on a dead mount does not return even then, so stalled
 // is called at once, and never after store has returned.
@@ -33,10 +41,10 @@ func (w *Writer) store(ctx context.Context, name string, write func(io.Writer) e
 		watch.arm(0)
 		watched := &watchedWriter{to: to, watch: watch}
 		err := write(watched)
-		watch.arm(stallAfter + time.Duration(watched.written/finishRate)*time.Second)
+		watch.arm(patience(watched.written))
 		return err
 	})
-	if fired := watch.arm(0); fired && err != nil {
+	if fired := watch.end(); fired && err != nil {
 		return errStalled.error
 	}
 	return err
@@ -51,26 +59,35 @@ type stallWatch struct {
 	timer int // counts the timers, so that one that was stopped too late does nothing
 	stop  func() bool
 	fired bool
+	ended bool // a store may return while it is still calling write in another goroutine
 }
 
-// arm replaces the timer, or only stops it if after is 0. It reports whether any timer has fired.
-func (s *stallWatch) arm(after time.Duration) (fired bool) {
+// arm replaces the timer, or only stops it if after is 0.
+func (s *stallWatch) arm(after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stop != nil {
 		s.stop()
 	}
 	s.timer, s.stop = s.timer+1, nil
-	if timer := s.timer; after > 0 {
+	if timer := s.timer; after > 0 && !s.ended {
 		s.stop = s.exec.AfterFunc(after, func() { s.fire(timer) })
 	}
+}
+
+// end stops the watch for good, and reports whether any timer has fired.
+func (s *stallWatch) end() (fired bool) {
+	defer s.arm(0)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended = true
 	return s.fired
 }
 
 func (s *stallWatch) fire(timer int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if timer == s.timer {
+	if timer == s.timer && !s.ended {
 		s.fired = true
 		s.stalled()
 	}
@@ -83,8 +100,8 @@ type watchedWriter struct {
 }
 
 func (w *watchedWriter) Write(b []byte) (int, error) {
-	w.watch.arm(stallAfter)
-	defer w.watch.arm(0)
 	w.written += int64(len(b))
+	w.watch.arm(patience(w.written))
+	defer w.watch.arm(0)
 	return w.to.Write(b)
 }

@@ -9,6 +9,12 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
+// slowIncrement begins the obstacle of an increment that has not failed, and so is not in the log.
+const (
+	slowIncrement = "an increment has been running for"
+	slowRemedy    = "check the storage, the network and --backup-rate of node "
+)
+
 // lossShown is how long lost files are a problem. The writer starts a new base at once, but cannot remove the cause.
 const lossShown = time.Hour
 
@@ -32,8 +38,7 @@ func (p *plan) describe(now moment, r record, unfit string) record {
 	} else if r.Obstacle == "" && p.chain == nil && p.base.running && !p.empty {
 		r.Obstacle = "a base is being written"
 	} else if took := now.mono - p.began; r.Obstacle == "" && p.chain != nil && p.increment.running && took > time.Minute {
-		r.Obstacle = fmt.Sprintf("an increment has been running for %s, so the store or the fleet is slow",
-			took.Round(time.Second))
+		r.Obstacle = fmt.Sprintf("%s %s, so the store or the fleet is slow", slowIncrement, took.Round(time.Second))
 	}
 	return r
 }
@@ -77,10 +82,12 @@ func (r record) problems(now time.Time, gone bool) []view.Problem {
 	case now.Sub(r.Renewed) > silentAfter:
 		reason += ": node " + r.Name + " no longer reports on it"
 		remedy = "check that node " + r.Name + " still has --backup-continuous, and reaches the catalog's leader"
-	case r.Obstacle != "":
-		reason += ": " + r.Obstacle
+	case r.Obstacle == "":
+		remedy = "an increment is taking long: " + slowRemedy + r.Name
+	case strings.HasPrefix(r.Obstacle, slowIncrement):
+		reason, remedy = reason+": "+r.Obstacle, slowRemedy+r.Name
 	default:
-		remedy = "an increment is taking long: check the storage, the network and --backup-rate of node " + r.Name
+		reason += ": " + r.Obstacle
 	}
 	return []view.Problem{{Kind: "backup_stale", Thing: "fleet", Reason: reason, Remedy: remedy}}
 }
