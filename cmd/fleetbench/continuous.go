@@ -73,7 +73,7 @@ func newContinuousCommand() *cobra.Command {
 	f.IntVar(&b.inFlight, "in-flight", 4096, "most calls in flight in each process at that rate; others start late")
 	f.IntVar(&b.clients, "clients", 64, "closed-loop callers in each process")
 	f.IntVar(&b.rounds, "rounds", 3, "comparisons of the throughput")
-	f.DurationVar(&b.round, "round", 30*time.Second, "how long each half of a comparison takes")
+	f.DurationVar(&b.round, "round", 30*time.Second, "how long a comparison measures with backups, and without")
 	return c
 }
 
@@ -139,8 +139,8 @@ func (b *continuous) run(cmd *cobra.Command) error {
 		return err
 	}
 	l.Clients, l.Rate = b.clients, 0
-	// The rate rises at first, as more objects stay in memory. That would count against the backups, which come first.
-	if err := cmp.Or(b.start(ctx, l), sleep(ctx, b.round)); err != nil {
+	// The rate rises at first, as more objects stay in memory.
+	if err := cmp.Or(b.start(ctx, l), sleep(ctx, b.round/2)); err != nil {
 		return err
 	}
 	return b.compare(ctx)
@@ -204,30 +204,45 @@ func (b *continuous) measureAge(ctx context.Context) (err error) {
 
 // compare alternates between backups and a pause of them.
 func (b *continuous) compare(ctx context.Context) error {
-	type rates struct{ with, without float64 }
-	all := make([]rates, b.rounds)
-	wait := func() error { return sleep(ctx, b.round) }
+	all := make([]backupRates, b.rounds)
 	for i := range all {
 		var err error
-		if err = b.awaitPoints(ctx, 1); err == nil {
-			all[i].with, err = b.callsWhile(ctx, "with", wait)
-		}
-		if err == nil {
-			err = cmp.Or(b.pause(ctx), sleep(ctx, b.Warmup))
-		}
-		if err == nil {
-			all[i].without, err = b.callsWhile(ctx, "without", wait)
-		}
-		_, resumed := b.setPaused(ctx, false)
-		if err = cmp.Or(err, resumed); err != nil {
+		if all[i], err = b.compareOnce(ctx); err != nil {
 			return err
 		}
 		b.nodes.say("%.0f calls a second with backups, and %.0f without", all[i].with, all[i].without)
 	}
-	slices.SortFunc(all, func(x, y rates) int { return cmp.Compare(x.with*y.without, y.with*x.without) })
+	slices.SortFunc(all, func(x, y backupRates) int { return cmp.Compare(x.with*y.without, y.with*x.without) })
 	median := all[len(all)/2]
 	b.WithPerS, b.WithoutPerS, b.Ratio = median.with, median.without, median.with/max(median.without, 1)
 	return nil
+}
+
+// backupRates are calls a second.
+type backupRates struct{ with, without float64 }
+
+// compareOnce measures with backups both before and after their pause, so that a steady drift of the rate cancels out.
+func (b *continuous) compareOnce(ctx context.Context) (r backupRates, err error) {
+	measure := func(phase string, d time.Duration) (float64, error) {
+		return b.callsWhile(ctx, phase, func() error { return sleep(ctx, d) })
+	}
+	before, err := measure("before", b.round/2)
+	if err == nil {
+		err = cmp.Or(b.pause(ctx), sleep(ctx, b.Warmup))
+	}
+	if err == nil {
+		r.without, err = measure("without", b.round)
+	}
+	_, resumed := b.setPaused(ctx, false)
+	if err = cmp.Or(err, resumed); err == nil {
+		err = b.awaitPoints(ctx, 1) // which has all changes of the pause
+	}
+	if err != nil {
+		return r, err
+	}
+	after, err := measure("after", b.round/2)
+	r.with = (before + after) / 2
+	return r, err
 }
 
 // pause returns when the writer has made one more increment, which then waits for the store.

@@ -34,7 +34,9 @@ type gatedStore struct{ series.Dir }
 
 func (s gatedStore) Write(ctx context.Context, name string, write func(io.Writer) error) error {
 	for continuing.paused.Load() {
-		continuing.waits.Store(true)
+		if f, _ := series.Parse(name); f.Kind != series.Base { // increments go on while a base waits
+			continuing.waits.Store(true)
+		}
 		if err := sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
@@ -100,7 +102,7 @@ func subscriberName(i int) string { return "subscriber/" + strconv.Itoa(i) }
 // continuing is what a child keeps between the calls of continuous.
 var continuing struct {
 	paused  atomic.Bool
-	waits   atomic.Bool // a file has reached the closed store
+	waits   atomic.Bool // an increment has reached the closed store
 	drive   *drive
 	callers sync.WaitGroup
 	calls   atomic.Int64
@@ -169,7 +171,7 @@ func (c *child) ContinuousCalls(_ bool, t *Turns) error {
 	return nil
 }
 
-// PauseBackups closes or opens the gatedStore, and reports whether a file waits for it.
+// PauseBackups closes or opens the gatedStore, and reports whether an increment waits for it.
 func (c *child) PauseBackups(paused bool, waits *bool) error {
 	if !continuing.paused.Swap(paused) {
 		continuing.waits.Store(false)
