@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 	"github.com/raftfleet/raftfleet/internal/testing/testbed"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
@@ -70,8 +71,10 @@ func (w *readsWire) Call(ctx context.Context, to ident.NodeID, body []byte) ([]b
 		}
 	}
 	answer, err := w.Wire.Call(ctx, to, body)
-	if r.Small != nil {
-		w.largest.Store(max(w.largest.Load(), int64(len(answer))))
+	for size := int64(len(answer)); r.Small != nil && size > 0; {
+		if known := w.largest.Load(); size <= known || w.largest.CompareAndSwap(known, size) {
+			break
+		}
 	}
 	return answer, err
 }
@@ -145,19 +148,39 @@ func TestHazard489_SmallStatesAreReadInBatches(t *testing.T) {
 
 		w.batches.Store(0)
 		w.disturb = func(batch int64) error {
-			if batch == 1 {
+			if batch <= 2 {
 				time.Sleep(6 * time.Second)
 				return context.DeadlineExceeded
 			}
 			return nil
 		}
-		if _, streams := check("an answer is late"); streams > 0 {
-			t.Errorf("one late answer has caused %d streams", streams)
+		if _, streams := check("two answers are late"); streams > 0 {
+			t.Errorf("two late answers have caused %d streams", streams)
 		}
 
 		w.disturb = func(int64) error { return rpc.ErrMalformedRequest }
 		if _, streams := check("the other node lacks the request"); streams == 0 {
 			t.Error("no state was read as a stream")
+		}
+	})
+}
+
+func TestOnlyASeriesLeavesOutTheSessions(t *testing.T) {
+	t.Parallel()
+	testbed.InBubble(t, func(t *testing.T, network *memnet.Network) {
+		n := startScrolls(t, network, &readsWire{disturb: func(int64) error { return nil }}, 1)
+		sessionBytes := func(g *generation) int {
+			r, err := backup.NewReader(bytes.NewReader(g.files))
+			noErrors(t, err)
+			_, err = r.Next()
+			noErrors(t, err)
+			_, sections, err := snaphead.ReadHead(r)
+			noErrors(t, err)
+			return len(sections[snaphead.SectionSessions])
+		}
+		link, manual := sessionBytes(linkOn(t, n, nil)), sessionBytes(backUpSince(t, n, nil, false))
+		if link != 0 || manual == 0 {
+			t.Errorf("the sessions take %d bytes in a link, and %d in a manual backup", link, manual)
 		}
 	})
 }

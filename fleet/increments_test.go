@@ -80,11 +80,12 @@ func (g *generation) written(t *testing.T) (names []string) {
 }
 
 // stateDigest leaves out what was saved for an earlier cut, which only some replicas send along. That includes the
-// rows, but the last byte is the balance of a register, and so their sum.
+// rows, but the last byte is the balance of a register, and so their sum. It also leaves out the sessions, as a restore
+// does.
 func stateDigest(t *testing.T, state io.Reader) string {
 	fixed, sections, err := snaphead.ReadHead(state)
 	noErrors(t, err)
-	sections[snaphead.SectionCut] = nil
+	sections[snaphead.SectionCut], sections[snaphead.SectionSessions] = nil, nil
 	rest, err := io.ReadAll(state)
 	noErrors(t, err)
 	sum := crc32.ChecksumIEEE(slices.Concat(sections[:]...))

@@ -37,10 +37,17 @@ func (c *Chain) CopyTo(to io.Writer) error {
 	return nil
 }
 
-// Release empties the chain, and frees its buffers for reuse.
-func (c *Chain) Release() {
+// MoveTo writes the content, and releases it on the way, so that another chain can reuse the buffers.
+func (c *Chain) MoveTo(to io.Writer) (err error) {
 	for _, link := range c.links {
+		if err == nil {
+			_, err = to.Write(link.Bytes)
+		}
 		link.Release()
 	}
 	*c = Chain{}
+	return err
 }
+
+// Release empties the chain, and frees its buffers for reuse.
+func (c *Chain) Release() { _ = c.MoveTo(io.Discard) }

@@ -2,13 +2,14 @@ package bufpool_test
 
 import (
 	"bytes"
+	"io"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 )
 
-func TestAChainHasWhatWasWrittenSinceItsRelease(t *testing.T) {
+func TestAChainHasWhatWasWrittenSinceItWasEmptied(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{1})
 	var chain bufpool.Chain
 	for _, sizes := range [][]int{{0, 1, 256<<10 - 1, 0, 1}, {}, {700_000, 5, 90_000}, {256 << 10, 512 << 10}} {
@@ -22,12 +23,12 @@ func TestAChainHasWhatWasWrittenSinceItsRelease(t *testing.T) {
 			want = append(want, part...)
 			clear(part)
 		}
-		for range 2 {
+		for _, read := range []func(io.Writer) error{chain.CopyTo, chain.MoveTo} {
 			var got bytes.Buffer
-			if err := chain.CopyTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) || chain.Len() != len(want) {
-				t.Fatalf("writes of %v bytes: the chain has %d, and copied %d: %v", sizes, chain.Len(), got.Len(), err)
+			size := chain.Len()
+			if err := read(&got); err != nil || !bytes.Equal(got.Bytes(), want) || size != len(want) {
+				t.Fatalf("writes of %v bytes: the chain has %d, and wrote %d: %v", sizes, size, got.Len(), err)
 			}
 		}
-		chain.Release()
 	}
 }

@@ -79,12 +79,8 @@ func (w *Writer) Rewind() bool {
 }
 
 func (w *Writer) release() {
-	if w.held == nil {
-		return
+	if w.held != nil && w.err == nil {
+		w.err = w.held.MoveTo(w.to)
 	}
-	if w.err == nil {
-		w.err = w.held.CopyTo(w.to)
-	}
-	w.held.Release()
 	w.held = nil
 }

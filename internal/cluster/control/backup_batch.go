@@ -18,8 +18,11 @@ const (
 	// much more load on a node that is already slow.
 	batchTimeout = 5 * time.Second
 	// failedRounds is how often all parallel requests to a node may fail in a row before a backup no longer asks it. The
-	// node may be stuck, or of a release that lacks the request.
-	failedRounds = 2
+	// node may be stuck, or of a release that lacks the request. It may always fail leastFailures requests.
+	failedRounds  = 2
+	leastFailures = 6
+	// stateRetries is how often a state is asked for again after failed requests.
+	stateRetries = 2
 	// parallelNodes is how many nodes one batch asks at a time.
 	parallelNodes = 8
 )
@@ -40,6 +43,14 @@ type wantedState struct {
 	record *catalog.Group
 	nodes  []ident.NodeID // that are left to ask, see states.complete
 	done   bool
+	failed int // requests
+}
+
+// retry lets a node whose request has failed be asked again, after the others.
+func (w *wantedState) retry(node ident.NodeID) {
+	if w.failed++; w.failed <= stateRetries {
+		w.nodes = append(w.nodes, node)
+	}
 }
 
 // read implements backup.BatchSource. Each round asks the next node of each group that is left.
@@ -89,6 +100,9 @@ func (b *batches) readFrom(
 		answered, release, err := b.ask(ctx, node, wanted)
 		b.count(node, err)
 		if err != nil {
+			for _, w := range wanted {
+				w.retry(node)
+			}
 			return ctx.Err()
 		}
 		found, err := b.deliver(ctx, answered, wanted, use)
@@ -154,7 +168,7 @@ func (b *batches) mayAsk(node ident.NodeID) bool {
 	heard := b.Peers.Hears(node)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return heard && b.failures[node] < failedRounds*b.inventory.job.ParallelBatches()
+	return heard && b.failures[node] < max(failedRounds*b.inventory.job.ParallelBatches(), leastFailures)
 }
 
 // count records the outcome of a request.

@@ -98,6 +98,7 @@ func (a *smallAnswerer) addIdle() (waiting []int) {
 }
 
 func (a *smallAnswerer) addWaiting(ctx context.Context, waiting []int) {
+	waiting = waiting[:a.fitting(waiting)]
 	until := a.Exec.Monotonic() + int64(smallTimeout)
 	_ = a.Exec.Each(len(waiting), parallelSmall, func(i int) error {
 		if a.full() || (i > 0 && a.Exec.Monotonic() > until) {
@@ -112,6 +113,20 @@ func (a *smallAnswerer) addWaiting(ctx context.Context, waiting []int) {
 		a.add(waiting[i], s)
 		return nil
 	})
+}
+
+// fitting estimates how many of some states fill the answer. It would be wasteful to read more of them in parallel.
+func (a *smallAnswerer) fitting(waiting []int) int {
+	room := int64(a.limit - len(a.out.Bytes))
+	for i, at := range waiting {
+		if room <= 0 {
+			return i
+		}
+		if size, _ := a.Directory.Size(a.request.Groups[at]); size <= smallBytes {
+			room -= size
+		}
+	}
+	return len(waiting)
 }
 
 func (a *smallAnswerer) full() bool {

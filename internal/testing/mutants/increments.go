@@ -58,7 +58,7 @@ var incrementMutants = []Mutant{
 	inIncrements("later-answer-has-the-states-of-other-groups", backupBatch,
 		"s.At, s.Unsettled, w.done = w.at,", "s.At, s.Unsettled, w.done = s.At,", "./fleet"),
 	inIncrements("late-answer-ends-the-batches", backupBatch,
-		"< failedRounds*b.inventory", "< b.inventory", "./fleet"),
+		"ParallelBatches(), leastFailures)", "ParallelBatches(), 0)", "./fleet"),
 	inIncrements("increments-starve-a-manual-backup", "internal/cluster/backup/series/plan.go",
 		"min(now.mono-t.began.mono, backup.TurnGap)", "0", "./fleet"),
 	inIncrements("increment-gives-a-leader-one-second", "internal/cluster/control/backup_states.go",

@@ -57,8 +57,7 @@ func (s *spool) Write(b []byte) (int, error) {
 	default:
 		s.stream = s.begin()
 		s.buffer.Write(b)
-		s.err = s.buffer.CopyTo(s.stream)
-		s.buffer.Release()
+		s.err = s.buffer.MoveTo(s.stream)
 	}
 	if s.err != nil {
 		return 0, s.err
