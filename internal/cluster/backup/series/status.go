@@ -37,8 +37,11 @@ func (p *plan) describe(now moment, r record, unfit string) record {
 		r.Obstacle, r.Blocked = j.err.Error(), isStorage(j.err) && j.failingFor(now) >= blockedAfter
 	} else if r.Obstacle == "" && p.chain == nil && p.base.running && !p.empty {
 		r.Obstacle = "a base is being written"
-	} else if took := now.mono - p.began; r.Obstacle == "" && p.chain != nil && p.increment.running && took > time.Minute {
+	} else if took := now.mono - p.began; unfit == "" && p.chain != nil && p.increment.running && took > time.Minute {
 		r.Obstacle = fmt.Sprintf("%s %s, so the store or the fleet is slow", slowIncrement, took.Round(time.Second))
+		if p.flaw != "" {
+			r.Obstacle += " (before that, " + p.flaw + ")"
+		}
 	}
 	return r
 }

@@ -125,6 +125,7 @@ func TestHazard490_AWriteThatHangsDoesNotEndThePoints(t *testing.T) {
 					}
 				})
 				time.Sleep(3 * time.Minute)
+				first.writer.update(func(moment) { first.writer.term.flaw = "an earlier increment lacked a group" })
 				if why := reason(first.writer); !strings.Contains(why, "an increment has been running") {
 					t.Errorf("while the write hangs, the problem is %q", why)
 				}
