@@ -179,6 +179,9 @@ func (s *storage) choosePoint(path string) (*chosenPoint, error) {
 		return nil, usagef("choose one with --series; fleetctl backup ls shows them", "in %s, %v", in.path, err)
 	case err != nil && fleets3.IsURL(path) && !s.choice.chooses():
 		return nil, nil
+	case err != nil && len(in.series) > 0:
+		return nil, failure(fmt.Sprintf("in %s, %v", in.path, err),
+			"fleetctl backup ls shows the series and their points", httpapi.KindNotFound)
 	case err != nil:
 		return nil, failure(fmt.Sprintf("in %s, %v", in.path, err),
 			"check the path, or name the file of a backup", httpapi.KindNotFound)

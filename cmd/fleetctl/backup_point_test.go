@@ -115,6 +115,7 @@ func TestHazard490_ChoosingAPoint(t *testing.T) {
 
 	writeSeries(t, fleet.Backups{Dir: dir})
 	s.backup(exitUsage, "choose one with --series", "restore", dir)
+	s.backup(exitNotFound, "backup ls shows the series", "verify", dir, "--series", "unknown")
 	s.backup(0, "using point "+first.ID, "verify", dir, "--series", first.Series, "--at", exactTime(first.End))
 }
 
