@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -42,7 +44,8 @@ type readsWire struct {
 	batches, streams atomic.Int64
 	largest          atomic.Int64 // of the answers to batches
 	disturb          func(batch int64) error
-	leaderDelay      time.Duration // if set, only leaders send streams, and so late
+	alter            func(*control.SmallRequest) // may be nil
+	leaderDelay      time.Duration               // if set, only leaders send streams, and so late
 }
 
 func (w *readsWire) Call(ctx context.Context, to ident.NodeID, body []byte) ([]byte, error) {
@@ -68,6 +71,10 @@ func (w *readsWire) Call(ctx context.Context, to ident.NodeID, body []byte) ([]b
 		}
 		if err := w.disturb(w.batches.Add(1)); err != nil {
 			return nil, err
+		}
+		if w.alter != nil {
+			w.alter(r.Small)
+			body = rpc.EncodeRequest(rpc.OpForward, r)
 		}
 	}
 	answer, err := w.Wire.Call(ctx, to, body)
@@ -161,6 +168,29 @@ func TestHazard489_SmallStatesAreReadInBatches(t *testing.T) {
 		w.disturb = func(int64) error { return rpc.ErrMalformedRequest }
 		if _, streams := check("the other node lacks the request"); streams == 0 {
 			t.Error("no state was read as a stream")
+		}
+	})
+}
+
+// An answer to a link has room for only three scrolls.
+func TestHazard489_MembersThatAreBehindLeaveTheOthersInTheBatch(t *testing.T) {
+	t.Parallel()
+	testbed.InBubble(t, func(t *testing.T, network *memnet.Network) {
+		const count, behind = 80, 3
+		var first sync.Once
+		var lagging []ident.GroupID
+		w := &readsWire{disturb: func(int64) error { return nil }, alter: func(r *control.SmallRequest) {
+			first.Do(func() { lagging = slices.Clone(r.Groups[:behind]) })
+			for i, g := range r.Groups {
+				if slices.Contains(lagging, g) {
+					r.Least[i] = 1 << 40
+				}
+			}
+		}}
+		n := startScrolls(t, network, w, count)
+		time.Sleep(3 * time.Minute) // which unloads them
+		if written := len(linkOn(t, n, nil).written(t)); written != count || w.streams.Load() != behind {
+			t.Errorf("the link has %d states after %d streams, want %d after %d", written, w.streams.Load(), count, behind)
 		}
 	})
 }

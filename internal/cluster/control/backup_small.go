@@ -97,9 +97,20 @@ func (a *smallAnswerer) addIdle() (waiting []int) {
 	return waiting
 }
 
+// addWaiting reads in waves, because members that are behind or busy leave the room that was estimated for them.
 func (a *smallAnswerer) addWaiting(ctx context.Context, waiting []int) {
-	waiting = waiting[:a.fitting(waiting)]
 	until := a.Exec.Monotonic() + int64(smallTimeout)
+	for len(waiting) > 0 && !a.full() {
+		count := a.fitting(waiting)
+		a.addWave(ctx, waiting[:count], until)
+		if waiting = waiting[count:]; a.Exec.Monotonic() > until {
+			return
+		}
+	}
+}
+
+// addWave reads states in parallel. Only the first read may begin after the monotonic time until.
+func (a *smallAnswerer) addWave(ctx context.Context, waiting []int, until int64) {
 	_ = a.Exec.Each(len(waiting), parallelSmall, func(i int) error {
 		if a.full() || (i > 0 && a.Exec.Monotonic() > until) {
 			return nil
