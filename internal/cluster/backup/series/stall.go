@@ -22,9 +22,9 @@ const (
 
 var errStalled = storageError{errors.New("the store has accepted nothing for at least five minutes")}
 
-// patience returns how long a store may block after it has accepted some bytes.
-func patience(written int64) time.Duration {
-	return stallAfter + time.Duration(min(written, mostBuffered)/slowRate+written/finishRate)*time.Second
+// stallTimeout returns how long a store may block in the middle of a file, after it has accepted some bytes.
+func stallTimeout(written int64) time.Duration {
+	return stallAfter + time.Duration(min(written, mostBuffered)/slowRate)*time.Second
 }
 
 // store is Store.Write, but cancels a write that hangs. A store on a dead mount does not return even then, so stalled
@@ -41,7 +41,7 @@ func (w *Writer) store(ctx context.Context, name string, write func(io.Writer) e
 		watch.arm(0)
 		watched := &watchedWriter{to: to, watch: watch}
 		err := write(watched)
-		watch.arm(patience(watched.written))
+		watch.arm(stallTimeout(watched.written) + time.Duration(watched.written/finishRate)*time.Second)
 		return err
 	})
 	if fired := watch.end(); fired && err != nil {
@@ -101,7 +101,7 @@ type watchedWriter struct {
 
 func (w *watchedWriter) Write(b []byte) (int, error) {
 	w.written += int64(len(b))
-	w.watch.arm(patience(w.written))
+	w.watch.arm(stallTimeout(w.written))
 	defer w.watch.arm(0)
 	return w.to.Write(b)
 }

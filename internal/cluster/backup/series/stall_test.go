@@ -68,3 +68,53 @@ func TestAStoreHasTimeToSendWhatItHasBuffered(t *testing.T) {
 		}
 	}
 }
+
+func TestASlowUploadFromTheBufferOutlastsTheTimeForRetries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, rate = defaultBuffer, slowRate + 2<<10
+		w := &Writer{Exec: scheduler.NewScope(bubble{scheduler.System})}
+		w.Store = uploader{upload: func(ctx context.Context, write func(io.Writer) error) error {
+			err := write(io.Discard)
+			time.Sleep(size / rate * time.Second)
+			return errors.Join(err, ctx.Err())
+		}}
+		var content bufpool.Chain
+		content.Write(make([]byte, size))
+		if err := w.put(t.Context(), "file", &content, func(err error) { t.Error("retrying:", err) }); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A blockingWriter accepts some bytes, and then blocks until ctx ends.
+type blockingWriter struct {
+	ctx  context.Context
+	room int64
+}
+
+func (w *blockingWriter) Write(b []byte) (int, error) {
+	if w.room -= int64(len(b)); w.room < 0 {
+		<-w.ctx.Done()
+		return 0, w.ctx.Err()
+	}
+	return len(b), nil
+}
+
+func TestAStallInTheMiddleOfAHugeFileIsNoticedWithinAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &Writer{Exec: scheduler.NewScope(bubble{scheduler.System})}
+		w.Store = uploader{upload: func(ctx context.Context, write func(io.Writer) error) error {
+			return write(&blockingWriter{ctx, 100 << 30})
+		}}
+		began, part := time.Now(), make([]byte, 16<<20)
+		err := w.store(t.Context(), "file", func(to io.Writer) (err error) {
+			for err == nil {
+				_, err = to.Write(part)
+			}
+			return err
+		}, func(error) {})
+		if took := time.Since(began); err != errStalled.error || took > time.Hour {
+			t.Errorf("after %s of virtual time: %v", took, err)
+		}
+	})
+}

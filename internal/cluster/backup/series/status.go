@@ -9,10 +9,11 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
-// slowIncrement begins the obstacle of an increment that has not failed, and so is not in the log.
 const (
+	// slowIncrement begins the obstacle of an increment that has not failed, and so is not in the log.
 	slowIncrement = "an increment has been running for"
-	slowRemedy    = "check the storage, the network and --backup-rate of node "
+	// slowRemedy is followed by the writer's name.
+	slowRemedy = "check the storage, the network and --backup-rate of node "
 )
 
 // lossShown is how long lost files are a problem. The writer starts a new base at once, but cannot remove the cause.

@@ -160,9 +160,9 @@ func flawOf(link *backup.Link, before, after Fleet) string {
 }
 
 // put stores a file from memory. It repeats the upload for a while, because that costs the fleet nothing, whereas each
-// new increment would be larger than the last.
+// new increment would be larger than the last. An upload that is under way ends only if it stalls.
 func (w *Writer) put(ctx context.Context, name string, content *bufpool.Chain, retrying func(error)) error {
-	ctx, cancel := w.Exec.WithTimeout(ctx, grace/4)
+	retries, cancel := w.Exec.WithTimeout(ctx, grace/4)
 	defer cancel()
 	const firstPause = 250 * time.Millisecond
 	for pause := firstPause; ; pause = min(2*pause, 5*time.Second) {
@@ -176,7 +176,7 @@ func (w *Writer) put(ctx context.Context, name string, content *bufpool.Chain, r
 		if ctx.Err() == nil {
 			retrying(storageError{err})
 		}
-		if !w.Exec.Sleep(ctx, pause) {
+		if !w.Exec.Sleep(retries, pause) {
 			return storageError{err}
 		}
 	}
