@@ -73,7 +73,8 @@ func newContinuousCommand() *cobra.Command {
 	f.IntVar(&b.inFlight, "in-flight", 4096, "most calls in flight in each process at that rate; others start late")
 	f.IntVar(&b.clients, "clients", 64, "closed-loop callers in each process")
 	f.IntVar(&b.rounds, "rounds", 3, "comparisons of the throughput")
-	f.DurationVar(&b.round, "round", 30*time.Second, "how long a comparison measures with backups, and without")
+	f.DurationVar(&b.round, "round", 30*time.Second,
+		"how long a comparison measures with backups, and without; rounded up to an even number of intervals")
 	return c
 }
 
@@ -87,8 +88,8 @@ func (b *continuous) validate() error {
 		return fmt.Errorf("--in-flight %d: give 1 to 4096", b.inFlight)
 	case b.clients < 1 || b.clients > 4096:
 		return fmt.Errorf("--clients %d: give 1 to 4096", b.clients)
-	case b.rounds < 0 || b.rounds > 99 || b.round <= 0:
-		return errors.New("give 0 to 99 for --rounds, and a positive --round")
+	case b.rounds < 0 || b.rounds > 99 || b.round <= 0 || b.interval <= 0:
+		return errors.New("give 0 to 99 for --rounds, and a positive --round and --interval")
 	}
 	return nil
 }
@@ -114,6 +115,8 @@ func (b *continuous) run(cmd *cobra.Command) error {
 	if b.Rows > 0 {
 		b.Groups, b.Used, l.Subscribers, l.Rows = 1, 1, 0, b.Rows
 	}
+	// Each half of a round must have whole intervals, or its number of increments would depend on when it begins.
+	b.round = (b.round + 2*b.interval - 1).Truncate(2 * b.interval)
 	waits := time.Duration(b.rounds+1) * (2*b.round + 6*b.interval + b.Warmup)
 	ctx, cancel := b.bounded(cmd.Context(), b.Duration+waits+time.Duration(b.Rows)*time.Millisecond)
 	defer cancel()
