@@ -12,10 +12,10 @@ const module = "github.com/raftfleet/raftfleet"
 
 // declared is v1.N.0 in the commit of release N, and v1.N.0-dev in the commits that lead to it. It is a constant because a
 // build from an archive, with a replace directive or with -buildvcs=false records no version.
-const declared = "v1.8.0-dev"
+const declared = "v1.9.0-dev"
 
 // Version returns the version of this module in the running program. That is v1.N.0 for release N. A build between releases
-// has the number of the next one followed by -dev, and also its commit if that is known: v1.8.0-dev+0123456789ab.
+// has the number of the next one followed by -dev, and also its commit if that is known: v1.9.0-dev+0123456789ab.
 // Uncommitted changes add "dirty". If a program replaces the module, it may have any code, so a release then adds
 // "replaced".
 var Version = sync.OnceValue(func() string {
