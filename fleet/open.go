@@ -183,6 +183,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.exec.Background(n.bootstrap.KeepBuild)
 	visitor := &consumers.Visitor{
 		Exec: n.exec, Log: n.log, Catalog: n.catalog, Router: n.router, Events: n.events, Build: n.bootstrap.Build,
+		Backlog: n.inspector.ConsumerBacklog,
 	}
 	n.exec.Background(visitor.Run)
 	n.exec.Background(n.bootstrap.ShareRefusals)

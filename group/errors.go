@@ -71,7 +71,8 @@ var (
 	ErrStateMismatch = errortable.ErrStateMismatch
 	// ErrTablesFull means that the tables of an object would exceed [Definition.MaxTableBytes]. Deletes still work. It also matches [ErrTableLimit].
 	ErrTablesFull = errortable.ErrTablesFull
-	// ErrNoMemory means that tables cannot grow, because the node of a member has passed its fleet.Config.MemberMemory. Deletes still work.
+	// ErrNoMemory means that tables cannot grow, because their rows must stay in the memory of a node, and exceed its
+	// fleet.Config.MemberMemory. Deletes still work. Any other shortage of memory is reported as ErrOverloaded.
 	ErrNoMemory = errortable.ErrNoMemory
 	// ErrNoSpace means that tables on disk cannot grow, because the volume of a member has less than 2 GiB free, and less than a quarter. Deletes still work.
 	ErrNoSpace = errortable.ErrNoSpace

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -21,12 +22,31 @@ type Effects struct {
 	Failing bool `msgpack:",omitempty"` // release 7 ignores it
 }
 
+// EffectsReply is the answer to Effects.
+type EffectsReply struct {
+	effects.List `msgpack:",inline"`
+	Crowded      bool `msgpack:",omitempty"` // see residency.Memory.Crowded; release 8 leaves it out
+}
+
 // EffectsHere answers rpc.OpEffects: those of the groups that this node leads.
-func (in *Inspector) EffectsHere(r Effects) effects.List {
+func (in *Inspector) EffectsHere(r Effects) EffectsReply {
+	list := in.EffectRunner.List
 	if r.Failing {
-		return in.EffectRunner.ListFailing(r.Filter, listLimit(r.Limit))
+		list = in.EffectRunner.ListFailing
 	}
-	return in.EffectRunner.List(r.Filter, listLimit(r.Limit))
+	return EffectsReply{List: list(r.Filter, listLimit(r.Limit)), Crowded: in.Reports.Memory().Crowded()}
+}
+
+// ConsumerBacklog is consumers.Visitor.Backlog. It leaves out the nodes that do not answer.
+func (in *Inspector) ConsumerBacklog(ctx context.Context, c appversion.Consumer) (batches int, crowded bool) {
+	r := Effects{Filter: effects.Filter{Type: c.Type, Action: c.Name}, Limit: 1}
+	here := func() EffectsReply { return in.EffectsHere(r) }
+	askAll(ctx, in, rpc.EncodeRequest(rpc.OpEffects, r), here, func(_ ident.NodeID, reply EffectsReply, err error) {
+		if err == nil {
+			batches, crowded = max(batches, reply.Total), crowded || reply.Crowded
+		}
+	})
+	return batches, crowded
 }
 
 func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about api.About) (view.Effects, error) {
@@ -35,7 +55,7 @@ func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about api.
 	ns, now := catalog.NamesOf(c.Nodes()), in.Exec.Now()
 	v, answers := view.Effects{Oldest: []view.PendingEffect{}}, make(answered)
 	listed := make(map[string]bool) // a former leader may not know yet that it is one
-	askAll(ctx, in, rpc.EncodeRequest(rpc.OpEffects, r), func() effects.List { return in.EffectsHere(r) }, func(node ident.NodeID, l effects.List, err error) {
+	askAll(ctx, in, rpc.EncodeRequest(rpc.OpEffects, r), func() effects.List { return in.EffectsHere(r).List }, func(node ident.NodeID, l effects.List, err error) {
 		answers[node] = err == nil
 		if err != nil {
 			return

@@ -58,23 +58,6 @@ func (in *Inspector) timerProblems(only string) (out []view.Problem) {
 	return out
 }
 
-const moreMemory = "add nodes or memory, raise --member-memory (Config.MemberMemory) if the machine has room, or let more groups sleep and unload; see docs/operations/capacity.md"
-
-// memoryProblems says if unloading does not keep this node's groups within their memory.
-func (in *Inspector) memoryProblems() []view.Problem {
-	s, short := in.Reports.Memory().Shortage()
-	if !short {
-		return nil
-	}
-	p := view.Problem{Kind: memoryShort, Thing: in.name(), Since: in.ago(s.For), Remedy: moreMemory}
-	p.Reason = fmt.Sprintf("its groups need %d MiB and may use %d MiB", s.Used>>20, s.Allowed>>20)
-	if s.Heap {
-		p.Reason += ", since the process is near its memory limit"
-	}
-	p.Reason += "; calls to unloaded groups may be rejected, and their timers may be late"
-	return []view.Problem{p}
-}
-
 func (in *Inspector) ago(d time.Duration) time.Time {
 	return in.Exec.Now().Add(-d).UTC().Truncate(time.Second)
 }

@@ -14,6 +14,7 @@
 //
 //	visitor.go  when a visit begins and ends
 //	walk.go     going through the objects
+//	pace.go     waiting while batches pile up or memory is short
 //	loaded.go   noticing the objects that begin with a state
 //	status.go   what operators see
 package consumers
@@ -53,6 +54,9 @@ type Visitor struct {
 	Router  *router.Router
 	Events  *events.Log
 	Build   *appversion.Build // of this node. It may be too large to publish its consumers
+	// Backlog returns the most batches of a consumer that are pending on one node, and whether any node is short of
+	// memory.
+	Backlog func(context.Context, appversion.Consumer) (batches int, crowded bool)
 
 	walks  map[appversion.Consumer]*walk
 	loaded loadedGroups

@@ -22,7 +22,7 @@ import (
 const (
 	// objectsPerSecond limits the visits of the whole fleet. Each may load all replicas of its object.
 	objectsPerSecond = 525
-	// A step visits stepObjects and then records its progress. It visits them all at once, so that they share packets
+	// A step visits up to stepObjects and then records its progress. It visits them all at once, so that they share packets
 	// and disk syncs, which leaves more CPU time for calls.
 	stepObjects = 300
 	// maxMissed is how many objects a visit can leave behind for later. Its record must fit into a setting.
@@ -37,6 +37,7 @@ type walk struct {
 	below   ident.GroupID
 	objects []ident.GroupID // in order
 	retryAt int64           // monotonic time
+	pace    pace
 }
 
 // walkOf lists the objects of a visit, unless it has done so before.
@@ -81,12 +82,17 @@ func (v *Visitor) step(ctx context.Context, old *catalog.Visit) (worked bool, er
 	}
 	w := v.walkOf(c, &next)
 	batch := w.after(next.Cursor)
-	batch, next.Missed = batch[:min(len(batch), stepObjects)], slices.Clone(old.Missed)
+	next.Missed = slices.Clone(old.Missed)
 	retries := len(old.Missed) == maxMissed || (len(batch) == 0 && len(old.Missed) > 0)
 	if retries && began < w.retryAt {
 		return false, nil
 	} else if retries {
 		batch, next.Missed = old.Missed, nil
+	} else if len(batch) > 0 {
+		batch = batch[:min(len(batch), w.pace.next(v.Backlog(ctx, next.Consumer)))]
+		if len(batch) == 0 && next.Below == old.Below {
+			return false, nil
+		}
 	}
 
 	failures := make([]error, len(batch))
@@ -102,7 +108,7 @@ func (v *Visitor) step(ctx context.Context, old *catalog.Visit) (worked bool, er
 	if next.Setting() != old.Setting() {
 		err = v.record(ctx, next.Consumer, old, &next)
 	}
-	share := time.Duration(len(batch)) * time.Second / objectsPerSecond
+	share := max(time.Duration(len(batch))*time.Second/objectsPerSecond, w.pace.leastTime())
 	if left := share - time.Duration(v.Exec.Monotonic()-began); left > 0 {
 		v.Exec.Sleep(ctx, left)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
@@ -21,12 +22,14 @@ import (
 // states reads the states of groups for a backup.
 type states struct {
 	*States
-	table      *backupTable
-	ends       logEnds
-	waited     atomic.Int64 // ns that were spent on groups without a leader
-	withoutCut atomics.Map  // see lostCut; by GroupID
-	cut        uint64       // its number, see atCut
-	metGone    atomic.Bool  // a group was removed before it was read
+	table  *backupTable
+	ends   logEnds
+	waited atomic.Int64 // ns that were spent on groups without a leader
+
+	memoryStaysShort atomic.Bool // see awaitMemory
+	withoutCut       atomics.Map // see lostCut; by GroupID
+	cut              uint64      // its number, see atCut
+	metGone          atomic.Bool // a group was removed before it was read
 }
 
 // hurry reduces maxWaited to incrementWaited. That is not zero, because a busy leader can be slow, and an increment
@@ -90,10 +93,14 @@ var errBehind = errors.New("the member has not applied all entries")
 // Then comes the leader. If its copy cannot be read, each other member that has caught up with it is as good.
 func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup.Group, use func(io.Reader) error) error {
 	var unreadable error // of a state that began to arrive
+	var lacksMemory bool // a node could not load its member
 	fromMembers := func(nodes []ident.NodeID, r readRequest, least uint64) bool {
 		r.Group, r.Behind, r.Cut = record.ID, true, s.cut
 		return slices.ContainsFunc(nodes, func(node ident.NodeID) bool {
-			return s.Peers.Hears(node) && s.States.read(ctx, node, r, func(h StateHead, state io.Reader) error {
+			if !s.Peers.Hears(node) {
+				return false
+			}
+			err := s.States.read(ctx, node, r, func(h StateHead, state io.Reader) error {
 				if h.Index < least && !h.Saved {
 					return errBehind
 				}
@@ -105,11 +112,18 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 					unreadable = fmt.Errorf("from node %s: %w", s.nodeNames().Of(node), err)
 				}
 				return err
-			}) == nil
+			})
+			lacksMemory = lacksMemory || errors.Is(err, errortable.ErrMemoryShort)
+			return err == nil
 		})
 	}
-	if fromMembers(s.complete(record), readRequest{}, lastIndex(record, s.ends)) {
-		return nil
+	for since := s.Exec.Monotonic(); ; lacksMemory = false {
+		if fromMembers(s.complete(record), readRequest{}, lastIndex(record, s.ends)) {
+			return nil
+		}
+		if !lacksMemory || unreadable != nil || !s.awaitMemory(ctx, since) {
+			break
+		}
 	}
 	if record.Phase == catalog.Archived && fromMembers(record.ConfiguredNodes(), readRequest{Closed: record.ClosedBy()}, 0) {
 		return nil
@@ -134,6 +148,18 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 		}
 	}
 	return cmp.Or(unreadable, err)
+}
+
+// A backup waits up to memoryPatience for the memory to load a member, and asks again after each memoryPause.
+const memoryPatience, memoryPause = 2 * time.Minute, 200 * time.Millisecond
+
+// awaitMemory pauses a read that has waited for memory since a monotonic time, and reports whether to try again. Once
+// one read has waited in vain, the others do not wait.
+func (s *states) awaitMemory(ctx context.Context, since int64) bool {
+	if s.Exec.Monotonic()-since > int64(memoryPatience) {
+		s.memoryStaysShort.Store(true)
+	}
+	return !s.memoryStaysShort.Load() && s.Exec.Sleep(ctx, memoryPause)
 }
 
 // stopped reports whether full disks keep a group from committing anything. A new leader then never learns what is committed.

@@ -118,7 +118,8 @@ type Members interface {
 	Retentions(stream string) (others []string, known bool)
 	// MostHave is AllHave for a majority of the voters.
 	MostHave(table, mark string) bool
-	ShortOfMemory() bool
+	// ShortOfMemory reports whether some member has no memory for the rows of tables that would have this size.
+	ShortOfMemory(tableBytes int64) bool
 	ShortOfSpace() bool
 }
 
@@ -129,7 +130,7 @@ func (Alone) AllHave(string, string) bool    { return true }
 func (Alone) AllConfirm(string, string) bool { return true }
 func (Alone) MostHave(string, string) bool   { return true }
 func (Alone) ShortOfSpace() bool             { return false }
-func (Alone) ShortOfMemory() bool            { return false }
+func (Alone) ShortOfMemory(int64) bool       { return false }
 
 func (Alone) AllHavePrefix(string, string) bool  { return true }
 func (Alone) Retentions(string) ([]string, bool) { return nil, true }

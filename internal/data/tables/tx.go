@@ -69,6 +69,11 @@ type Leader struct {
 	KeepsHistory bool
 	// CarriesHistory says that the history is lost unless the entry has room for all that a command overwrites.
 	CarriesHistory bool
+	// EndsEffect says that the command records the result of an effect. A lack of memory does not stop it, because the
+	// effect would stay in memory and run again.
+	EndsEffect bool
+	// Grew and Deleted say whether any change so far has enlarged the tables, or deleted rows. It may have been undone.
+	Grew, Deleted bool
 
 	firstOwn map[string]uint64 // see NewCommand
 }
@@ -249,6 +254,7 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 	if err == nil {
 		keep = tx.leader.Journal.Len()
 		tx.written++
+		tx.leader.Deleted = tx.leader.Deleted || deletes
 	}
 	return tx.Note(err)
 }
@@ -261,13 +267,15 @@ var errMemberMemory = fmt.Errorf("the tables cannot grow beyond Config.MemberMem
 func (tx *Tx) MayHaveGrown(from int64) error {
 	switch size, limit := tx.rows.Total().Bytes, cmp.Or(tx.schema.MaxBytes, DefaultMaxBytes); {
 	case size <= from:
+		return nil
 	case size > limit && size-history.Bytes(tx.unnoted()) > limit:
 		return fmt.Errorf("the tables would have %d bytes, and the limit is %d: %w", size-history.Bytes(tx.rows), limit, ErrFull)
-	case tx.leader.Members.ShortOfMemory():
+	case !tx.leader.EndsEffect && tx.leader.Members.ShortOfMemory(size):
 		return errMemberMemory
 	case tx.leader.Members.ShortOfSpace():
 		return ErrNoSpace
 	}
+	tx.leader.Grew = true
 	return nil
 }
 

@@ -24,6 +24,8 @@ const (
 	firstBackoff, lastBackoff = 100 * time.Millisecond, time.Minute
 	// longestPause is how often a paused effect checks whether it may run.
 	longestPause = 2 * time.Second
+	// effectOverhead is about how much memory a replica needs for an effect beside its action, key and argument.
+	effectOverhead = 256
 )
 
 // A Table has a copy of the pending effects of a group, and knows which of them run here. The zero value is an empty table. It is safe for
@@ -34,6 +36,7 @@ type Table struct {
 	term       uint64          // of the leadership for which effects were started
 	runs       map[uint64]*run // by number, also canceled ones that have not returned yet
 	acting     atomic.Int32    // calls of actions
+	bytes      atomic.Int32    // see Bytes
 	*amongRuns                 // nil while there are none, as in most groups
 }
 
@@ -75,13 +78,21 @@ func (t *Table) Apply(g Group, out *rsm.Output) {
 	for _, e := range out.Stopped {
 		t.wakeNext(e.Action)
 	}
+	t.weigh()
 }
+
+// weigh follows a change of the pending effects. The caller holds t.mu.
+func (t *Table) weigh() { t.bytes.Store(int32(t.pending.Bytes() + effectOverhead*t.pending.Len())) }
+
+// Bytes returns about how much memory the pending effects need. It takes no lock.
+func (t *Table) Bytes() int64 { return int64(t.bytes.Load()) }
 
 // Replace takes over the pending effects of a snapshot. Those that run here go on if they are still pending.
 func (t *Table) Replace(effects timers.Effects) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.pending = effects
+	t.weigh()
 	for number, r := range t.runs {
 		if t.pending.Get(number) == nil {
 			r.cancel()

@@ -162,7 +162,7 @@ func (q *proposer) evaluated(
 		m.host.troubles.Set(&m.spec, trouble.NotAnObject, err.Error())
 		return
 	}
-	if m.fenced != 0 || done.Entry == nil || q.postpone(e, done) {
+	if m.fenced != 0 || done.Entry == nil || q.postpone(e, done) || q.refuseForMemory(m, done) {
 		return
 	}
 	if len(done.Entry) > reserve.MaxDrawn && m.host.wal.Full() && !m.mayRelease(&e.items[0], len(done.Entry)) { // a small command that frees space may still change much

@@ -231,14 +231,14 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.members.Init(h.closed.Load, func(m residency.Member, listed bool) {
 		h.Directory.roster.List(asMember(m).rosterEntry(), listed)
 	})
-	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}
+	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic, RowsStayInHeap: c.Rows.Folder == nil}
 	h.calls = watchdog.New(watchdog.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.Effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: func(f func()) { h.background(func(context.Context) { f() }) }, Now: h.Clock.Now, Rand: c.Rand, Log: h.limited})
 	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: c.Manual, OnFailure: h.diskFailed}
 	h.disk.Rows = rowstore.New(rowstore.Config{Options: c.Rows, Snapshots: h.store, Exec: h.exec, Rand: c.Rand, OnDamage: h.loader.rowsDamaged, OnFailure: h.diskFailed})
 	h.appliers = applier.Node{
-		Now: h.Clock.Now, Cut: h.Clock.Cut, LacksMemory: h.loader.lacksMemory,
+		Now: h.Clock.Now, Cut: h.Clock.Cut, LacksMemory: h.memory.Crowded,
 		Timing: timing.NewRecorder(c.SlowCall, h.log, h.exec.Monotonic), Clock: func() int64 { return scheduler.Elapsed(h.exec) },
 		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
 		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,

@@ -7,7 +7,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/rowpatch"
 )
 
@@ -35,7 +34,7 @@ func (h *Snapshots) OpenPatch(
 	ctx context.Context, g ident.GroupID, cut uint64, from rowpatch.Digest,
 ) (applier.Origin, io.ReadCloser, error) {
 	wasUnloaded := h.member(g) == nil
-	m, err := h.loader.loadedFor(ctx, g, residency.Waiter{Folds: true})
+	m, err := h.loader.loadedForBackup(ctx, g)
 	if err != nil {
 		return applier.Origin{}, nil, err
 	}

@@ -150,7 +150,7 @@ func (h *Host) SendHeartbeats() {
 // heartbeat returns what this node tells all peers.
 func (h *Host) heartbeat(wall int64, cause liveness.SlowCause, own liveness.Vitals) liveness.Heartbeat {
 	return liveness.Heartbeat{
-		Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(),
+		Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.RowsDoNotFit(), Tight: h.disk.Rows.Tight(),
 		RefusesLoads: h.Health.RefusesLoads(h.node),
 		Rules:        h.config.Rules, Cut: h.Clock.Cut(), Cause: cause, Vitals: own, Stopping: h.Health.stopping.Load(),
 		NoTransfers: !h.Health.transfers.Load(), Retired: h.config.Retired.Digest(),

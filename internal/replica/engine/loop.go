@@ -73,6 +73,8 @@ type eventLoop struct {
 	hand           int // position in members, see makeRoom
 
 	bytes atomic.Int64 // memory of the members, see weigh
+
+	censusAt int64 // monotonic time of the next census; 0 while memory is not crowded
 }
 
 func newLoop(h *Host, index int) *eventLoop {

@@ -22,6 +22,7 @@ func (l *eventLoop) weigh(m *member) {
 			log = int64(m.core.LogBytes())
 		}
 		bytes = residency.MemberOverhead + state + log + residency.TimerOverhead*a.TimerCount() + a.Ledger().Bytes
+		bytes += a.Leadership.Effects().Bytes()
 		if t := a.TimerTrouble(); t != nil {
 			bytes += residency.TimerOverhead * int64(t.Failed.Timers)
 		}
@@ -47,6 +48,7 @@ func (l *eventLoop) makeRoom() {
 	const sample, patience, stride = 8, 32, 1_000_003 // a prime, so that the hand reaches all members
 	h, tired := l.host, int64(0)                      // bytes of those that can be unloaded at the next tick
 	inVain := 0                                       // looks since the last one that found a member. After a start, none may be able to leave for a long time
+	l.takeCensus()
 	looks := min(scheduleOf(l).Len(), 2*unloadsPerTick)
 	for ; looks > 0 && inVain < patience && h.memory.Excess() > tired*int64(len(h.loops)); looks-- {
 		var first *member
@@ -87,7 +89,7 @@ func (r *residence) leavesBefore(m *member, other *member) bool {
 func (r *residence) mayLeaveEarly(m *member) bool {
 	awake := m.pace() == liveness.Quiet || m.pace() == liveness.Ticking && m.role == consensus.Leader
 	resting := m.pace() == liveness.Asleep || awake && !m.touched
-	return resting && m.applier.UnloadAfter() > 0 && m.idle() && !r.outgrowsNode(m)
+	return resting && m.applier.UnloadAfter() > 0 && m.idle() && !m.outgrowsNode()
 }
 
 // tire puts a member to sleep that was not called for a moment, and reports whether it sleeps now.

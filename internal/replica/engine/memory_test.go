@@ -2,11 +2,14 @@ package engine
 
 import (
 	"errors"
+	"math"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
@@ -83,6 +86,43 @@ func TestHazard213_AFullHeapRefusesLoads(t *testing.T) {
 	h.memory.FollowHeap(100<<20, 1000<<20)
 	if n := c.query(g1); n != 5 {
 		t.Errorf("the state is %d", n)
+	}
+}
+
+// A backup can wait, so it loads no member while calls are refused for lack of memory.
+func TestABackupLoadsNothingWhileCallsAreRefused(t *testing.T) {
+	t.Parallel()
+	o := newCrampedObject(t)
+	o.add(g1+1, "tally", quick, 1) // it stays in memory
+	o.commandAt(1, g1+1, behavingCommand("step"))
+	o.growLeadersTail()
+	h := o.host(1)
+	patch := func() error {
+		_, state, err := h.Snapshots.OpenPatch(t.Context(), g1, math.MaxUint64, "")
+		if err == nil {
+			err = state.Close()
+		}
+		return err
+	}
+	small := func() error {
+		_, err := h.Snapshots.ReadSmall(t.Context(), g1, applier.SmallRead{Cut: math.MaxUint64, Limit: 64 << 10})
+		return err
+	}
+	for _, read := range []func() error{patch, small} {
+		o.eventually("the read is refused", func() bool { // a garbage collection may come between
+			loads := o.counts(1).Loads
+			h.memory.FollowHeap(950<<20, 1000<<20)
+			if errors.Is(read(), errortable.ErrMemoryShort) {
+				return o.counts(1).Loads == loads
+			}
+			h.memory.FollowHeap(100<<20, 1000<<20)
+			o.growLeadersTail()
+			return false
+		})
+	}
+	h.memory.FollowHeap(100<<20, 1000<<20)
+	if err := small(); err != nil {
+		t.Errorf("with enough memory: %v", err)
 	}
 }
 

@@ -159,6 +159,9 @@ func (h *Calls) offer(g ident.GroupID, p *queue.Proposal) {
 	if err == nil {
 		err = m.refusalDuringRestore(item)
 	}
+	if err == nil {
+		err = m.checkMachineCommand(p)
+	}
 	if k := m.applier.Kind(); err == nil && k != nil && !k.Evaluates() && item.Kind != protocol.ItemRequest {
 		err, p.Checked = m.check(k, item), true
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -52,11 +51,6 @@ func (ml *memberLog) fillsLearner(m *member) bool {
 
 // NeedsScrub reports whether Resume has found signs that members have lost their rows on disk.
 func (h *Maintenance) NeedsScrub() bool { return h.disk.Rows.Suspect() }
-
-// lacksMemory reports whether unloading does not keep the members within their bound. That is halfway to refusing growth.
-func (h *loader) lacksMemory() bool {
-	return h.memory.Excess() > max(h.memory.Limit/8, residency.LeastExcess/2) || h.memory.Short()
-}
 
 // lendMemory gives the cache of rows what the members do not use of their bound.
 func (h *loader) lendMemory() {

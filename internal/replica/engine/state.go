@@ -13,7 +13,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -32,6 +31,7 @@ import (
 // OpenState returns the state of this node's member with everything that the member had applied before the call, at one index. It
 // takes a snapshot, unless the newest one is as new. The caller reads the stream from there at its own pace: that uses no memory,
 // and keeps nothing else from going on. The caller closes the stream. If the group has ended itself, the error is ErrEnded.
+// If the member would have to be loaded while there is no memory for that, it is ErrMemoryShort.
 //
 // If the disk has no room for a snapshot, or takes none, the state comes from memory. So does one with rows on disk.
 func (h *Snapshots) OpenState(ctx context.Context, g ident.GroupID) (applier.StateInfo, io.ReadCloser, error) {
@@ -46,7 +46,7 @@ func (h *Snapshots) OpenState(ctx context.Context, g ident.GroupID) (applier.Sta
 		if err != nil || found && have.Index == u.Index {
 			return h.openSnapshot(k)
 		}
-		if m, err = h.loader.loadedFor(ctx, g, residency.Waiter{Folds: true}); err != nil { // the log has more
+		if m, err = h.loader.loadedForBackup(ctx, g); err != nil { // the log has more
 			return applier.StateInfo{}, nil, err
 		}
 		if u.Tail > 0 {

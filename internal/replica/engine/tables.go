@@ -36,11 +36,22 @@ func (t *tableMembers) Withholds(s appversion.Stored) error {
 	return t.builds().Withholds(func() appversion.Stored { return s })
 }
 
-func (t *tableMembers) ShortOfMemory() bool {
-	h := &t.host.Health
+// largeTables is the size from which on an object's tables may be what does not fit into another node's memory.
+const largeTables = 1 << 20
+
+// ShortOfMemory stops only the tables whose rows stay in memory. The others are unloaded with their objects.
+func (t *tableMembers) ShortOfMemory(tableBytes int64) bool {
+	m, h := (*member)(t), &t.host.Health
+	if h.memory.HeapIsFullOfRows() {
+		return true
+	}
+	kept := m.applier.UnloadAfter() == 0
+	if (kept || m.outgrowsNode()) && h.memory.RowsDoNotFit() {
+		return true
+	}
 	short := func(node ident.NodeID) bool { p := h.peers.Of(node); return !p.Down && p.Short }
-	return h.peers.AnyShort(h.exec.Monotonic) &&
-		slices.ContainsFunc(routes.Others(atomics.Load(&t.info).Config, h.node), short) || h.memory.Short()
+	return (kept || tableBytes >= largeTables) && h.peers.AnyShort(h.exec.Monotonic) &&
+		slices.ContainsFunc(routes.Others(atomics.Load(&t.info).Config, h.node), short)
 }
 
 func (t *tableMembers) ShortOfSpace() bool {
@@ -50,8 +61,8 @@ func (t *tableMembers) ShortOfSpace() bool {
 }
 
 // outgrowsNode reports whether tables alone make the node short of memory. If their member left early, each call would load it again, and let them grow.
-func (r *residence) outgrowsNode(m *member) bool {
-	return r.bytes > m.host.memory.Limit+residency.LeastExcess && m.applier.DeclaresTables()
+func (m *member) outgrowsNode() bool {
+	return m.applier.Snapshots.RowMemory() > m.host.memory.Limit+residency.LeastExcess
 }
 
 // asLeader returns what an evaluation needs of the member.

@@ -224,6 +224,8 @@ func (h *loader) keepAppointments() {
 	full := h.wal.Full() // timers need entries of the log. So only leaders are loaded then, for stepBack
 	turn := func(g ident.GroupID, u *residency.Unloaded) int {
 		switch leader, t := h.directory.infoOf(g, u).Leader, h.health.tally(u); {
+		case h.memory.RefusesPossibleWork(u.Common.Type): // its timers may start more effects
+			return -1
 		case leader != 0 && u.Tail > 0 && !full: // its entries may have moved the due time
 			return 0
 		case leader != 0 && leader != h.node, !t.Quorum():

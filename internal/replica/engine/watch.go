@@ -54,6 +54,12 @@ func (m *member) startPoll(query []byte, known watch.Known, left func() error, d
 	case m.applier.Queries.PollsEnded(query, known, done):
 		return
 	}
+	if known.Sum == [16]byte{} { // a watch that has begun goes on
+		if err := m.checkWatch(); err != nil {
+			done(watch.Answer{}, err)
+			return
+		}
+	}
 	m.upkeep.noteUse(m)
 	m.applier.Queries.Poll(query, known, left, func(a watch.Answer, err error) {
 		if err != applier.ErrLifeEnded {

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/indexing"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
@@ -58,6 +59,7 @@ func (s *State) evaluate(
 	e.open(data)
 	defer e.close()
 
+	lastEffect, sent := s.Effects.Last, s.Ledger.Count(ledger.RecordMessage)
 	items = e.spareUnused(items)
 	if rises := e.raiseRules(items); rises && s.Ledger.Dormant() { // the version changes such a group, see followRules
 		items = nil
@@ -76,6 +78,9 @@ func (s *State) evaluate(
 		return nil, err
 	}
 	done := e.Evaluation
+	grew, deleted := e.RowChanges()
+	started := s.Effects.Last > lastEffect || s.Ledger.Count(ledger.RecordMessage) > sent
+	done.AddsWork, done.AddsRows = started && (grew || !deleted), grew
 	if hopeful && done.Claims != nil && e.backups.Owes() {
 		return nil, errOwesCut
 	}

@@ -209,7 +209,7 @@ func (o others) AllHavePrefix(string, string) bool { return !o.older }
 
 func (o others) AllHave(string, string) bool { return !o.older }
 func (others) ShortOfSpace() bool            { return false }
-func (o others) ShortOfMemory() bool         { return o.short }
+func (o others) ShortOfMemory(int64) bool    { return o.short }
 
 func TestALargeIndexIsBuiltInSteps(t *testing.T) {
 	s := restored(t, withNumbers(t, addMany, addMany, addMany, addMany), numbers(true))

@@ -71,6 +71,9 @@ func (t *Effects) Clone() Effects {
 // Len returns how many effects are pending.
 func (t *Effects) Len() int { return len(t.byNumber) }
 
+// Bytes returns the size of their actions, keys and arguments.
+func (t *Effects) Bytes() int { return t.bytes }
+
 // Attached returns how many of them are not detached.
 func (t *Effects) Attached() int { return len(t.bySlot) }
 

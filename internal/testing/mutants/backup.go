@@ -125,7 +125,7 @@ var backupMutants = append([]Mutant{
 	},
 	{
 		Name: "backup-reads-only-the-copy-of-one-node", Hazard: 63, File: "internal/cluster/control/backup_states.go", Level: ByTest,
-		Old: "return s.Peers.Hears(node) &&", New: "return node == s.ID &&",
+		Old: "if !s.Peers.Hears(node) {", New: "if node != s.ID {",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/testing/integration/storage -run ^TestHazard63_ABackupNeedsOneGoodCopyAndAMajority$",
 	},

@@ -153,6 +153,7 @@ func (r *snapshotReader) Read(b []byte) (int, error) {
 type stateMeasure struct {
 	bytes atomic.Int64 // 0 if only the program knows
 	log   int64        // Snapshots.logBytes at that time
+	rows  atomic.Int64 // the part of bytes that rows take
 	calls uint32
 
 	savedDroppable atomic.Int32 // rsm.State.DroppableBytes of the last snapshot
@@ -176,6 +177,8 @@ func (sn *Snapshots) measureState() {
 		sample = 1 << 20 // a sample of a map is random
 	}
 	sn.measure.log = log
+	top, frozen := sn.a.state.Object.BufferedRows()
+	sn.measure.rows.Store(top + frozen)
 	if bytes := sn.a.state.Footprint(sample); sn.a.state.Build.Schema() != nil { // deleted rows must count at once
 		sn.measure.bytes.Store(bytes + 1 + min(sn.snapshotSize.Load(), durable.LongSnapshot))
 	} else if bytes > 0 {

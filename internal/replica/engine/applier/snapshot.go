@@ -293,3 +293,6 @@ func (sn *Snapshots) TotalBytes() int64 {
 
 // StateBytes returns about how much memory the state needs, 0 if only the program knows.
 func (sn *Snapshots) StateBytes() int64 { return sn.measure.bytes.Load() }
+
+// RowMemory returns how much of that the rows of tables take.
+func (sn *Snapshots) RowMemory() int64 { return sn.measure.rows.Load() }

@@ -13,7 +13,7 @@ type Heartbeat struct {
 	Agreed       int64  // likewise, the result of Clock.Confirmed; 0 if it is left out
 	Synced       uint64 // how far the node's log is synced
 	Full         bool   // its disk is full
-	Short        bool   // of memory
+	Short        bool   // of memory for its rows
 	Tight        bool   // its disk has no room for more rows.
 	RefusesLoads bool   // it has no memory for another member
 	Unheard      bool   // the sender does not hear the receiver

@@ -43,7 +43,7 @@ type Peer struct {
 	Down         bool
 	Clock        int64 // its clock relative to the monotonic one here, 0 if unknown
 	Full         bool  // its disk is full
-	Short        bool  // of memory
+	Short        bool  // of memory for its rows
 	Tight        bool  // see Heartbeat
 	RefusesLoads bool  // likewise
 	Rules        uint8 // the newest rules that its program knows, 0 if unknown

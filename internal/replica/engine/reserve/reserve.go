@@ -77,7 +77,7 @@ func (r *Reserve) CheckCommand(spec *durable.Spec, config *consensus.Configurati
 	if r.TakesEntries(spec.Group) && (spec.Group.IsCatalog() || !r.IsNeeded(config)) {
 		return nil
 	}
-	if (settles || freesSpace(typ, command)) && (!r.Log.Full() || r.ForGroups() > 0) {
+	if (settles || FreesSpace(typ, command)) && (!r.Log.Full() || r.ForGroups() > 0) {
 		r.freeing.Store(durable.LogKey(spec.Key()), nil)
 		return nil
 	}
@@ -88,7 +88,8 @@ func (r *Reserve) CheckCommand(spec *durable.Spec, config *consensus.Configurati
 	return errortable.Errorf(errortable.ErrDiskFull, "group %q: %s full; free some space", spec.Name, where)
 }
 
-func freesSpace(typ group.Type, command []byte) bool {
+// FreesSpace reports whether a command is small, and its type declares that it frees space.
+func FreesSpace(typ group.Type, command []byte) bool {
 	t, ok := typ.(interface{ FreesSpace([]byte) bool })
 	return ok && len(command) <= MaxFreeingBytes && t.FreesSpace(command)
 }

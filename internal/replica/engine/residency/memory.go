@@ -13,7 +13,7 @@ import (
 )
 
 // If the members in memory need more than they may use, those that sleep are unloaded early, and then those that are quiet. If that does not keep up,
-// the node loads no more.
+// the node loads no more. usage.go deals with members that cannot be unloaded.
 //
 // If far more groups are in use than fit, most members would be displaced before their next call, and only displace others and busy the garbage collector until
 // then. So while the node churns, a member stays only if it came back soon: fewer others have left meanwhile than fit. This is 2Q.
@@ -23,6 +23,8 @@ type Memory struct {
 	Limit int64        // bytes; 0 for none
 	Used  func() int64 // bytes
 	Now   func() int64 // monotonic
+	// RowsStayInHeap says that the node has no disk for rows.
+	RowsStayInHeap bool
 
 	cut      atomic.Int64  // bytes of Limit that members may not use, because the heap is near the limit of the process
 	critical atomic.Bool   // it is very near
@@ -34,7 +36,9 @@ type Memory struct {
 	freed    atomic.Bool   // a member was unloaded since ReturnMemory has looked
 
 	mu          sync.Mutex
-	first, last int64 // monotonic times at which memory was found short
+	first, last int64          // monotonic times at which memory was found short
+	censuses    map[int]Census // by event loop
+	counted     atomics.Pointer[usage]
 
 	visited atomics.Pointer[[]string] // see ExpectVisits
 }
@@ -77,16 +81,24 @@ func (b *Memory) Excess() int64 {
 	if b.Limit <= 0 {
 		return math.MinInt64
 	}
-	return b.Used() - (b.Limit - b.cut.Load())
+	return b.Used() - b.bound()
+}
+
+// bound returns how much memory the members may use now.
+func (b *Memory) bound() int64 { return b.Limit - b.cut.Load() }
+
+// beyond reports whether so many bytes are more than some quarters beyond the bound.
+func (b *Memory) beyond(bytes, quarters int64) bool {
+	return b.Limit > 0 && bytes-b.bound() > quarters*max(b.bound()/4, LeastExcess)
 }
 
 // Exceeds reports whether the excess is more than some quarters of the bound.
-func (b *Memory) Exceeds(quarters int64) bool {
-	return b.Excess() > quarters*max((b.Limit-b.cut.Load())/4, LeastExcess)
-}
+func (b *Memory) Exceeds(quarters int64) bool { return b.Limit > 0 && b.beyond(b.Used(), quarters) }
 
-// Short reports whether tables must not grow.
-func (b *Memory) Short() bool { return b.critical.Load() || b.Exceeds(1) }
+// Crowded reports whether unloading does not keep the members within their bound. That is halfway to the first refusal.
+func (b *Memory) Crowded() bool {
+	return b.critical.Load() || b.Excess() > max(b.bound()/8, LeastExcess/2)
+}
 
 // RefusesLoads reports whether memory is too short for another member. Members that cannot be unloaded are no reason, unless the process is in danger:
 // they might keep the others on disk for good.
@@ -141,8 +153,9 @@ const (
 // A Shortage says that unloading does not keep the members within their memory. To stay at the bound by unloading is normal.
 type Shortage struct {
 	For           time.Duration
-	Used, Allowed int64 // bytes for members
-	Heap          bool  // the heap is near the limit of the process, so less than Limit is allowed
+	Used, Allowed int64   // bytes for members
+	Heap          bool    // the heap is near the limit of the process, so less than Limit is allowed
+	Shares        []Share // the largest first
 }
 
 // NoteShortage runs with each heartbeat.
@@ -169,7 +182,7 @@ func (b *Memory) Shortage() (Shortage, bool) {
 		return Shortage{}, false
 	}
 	cut := b.cut.Load()
-	return Shortage{For: time.Duration(now - first), Used: b.Used(), Allowed: b.Limit - cut, Heap: cut > 0}, true
+	return Shortage{For: time.Duration(now - first), Used: b.Used(), Allowed: b.Limit - cut, Heap: cut > 0, Shares: b.Shares()}, true
 }
 
 // UnloadedEarly counts the members that were unloaded before their time, to make room. It wraps around.

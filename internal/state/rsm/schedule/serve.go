@@ -49,7 +49,9 @@ func (s *Server) giveUp(c *stage.Context, r protocol.GiveUp) error {
 	}
 	before := d.Mark()
 	d.CancelEffect(effect.Action, effect.Key)
+	d.EndsEffect = true
 	d.Last = d.Run(command, before)
+	d.EndsEffect = false
 	return d.Last.Err
 }
 

@@ -33,6 +33,9 @@ type Evaluation struct {
 	// AwaitsCatalog says that the object cannot change until the leader knows its global indexes. It must not be locked
 	// either, since it cannot adopt them while it is.
 	AwaitsCatalog bool
+	// AddsWork says that the entry starts an effect or sends a message, which keeps the object in memory. It is false if
+	// the entry only deletes rows, and passes that on. AddsRows says that it enlarges the tables.
+	AddsWork, AddsRows bool
 }
 
 // An ItemRun is what ran for one item of an entry.

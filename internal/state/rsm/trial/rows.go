@@ -81,8 +81,16 @@ func (t *Trial) Writing() *tables.Tx {
 		id := protocol.HashOf(binfmt.AppendNumbers(nil, uint64(s.Group), uint64(t.Leader.Created), (s.Ledger.Life()+1)/2))
 		t.tables.Incarnation = binary.LittleEndian.Uint64(id[:]) | 1<<63
 	}
-	t.tables.Refused, t.tables.Rejected = nil, nil
+	t.tables.Refused, t.tables.Rejected, t.tables.EndsEffect = nil, nil, t.EndsEffect
 	return t.shared
+}
+
+// RowChanges reports whether any command so far has enlarged the tables, and whether any has deleted rows.
+func (t *Trial) RowChanges() (grew, deleted bool) {
+	if t.tables == nil {
+		return false, false
+	}
+	return t.tables.Grew, t.tables.Deleted
 }
 
 // flush is called after a command that ends the object. The last batches of its consumers may have so many bytes.

@@ -106,12 +106,13 @@ type Recorder interface {
 // so that limits and replacements are exactly those that all members will find. It records each change as a request for the entry, and
 // how to undo it. RollBack is the only way to take any of it back.
 type Trial struct {
-	State    State
-	Leader   Leader
-	Meta     group.Meta // of the commands, with the version that the entry may raise
-	Now      int64      // the time of the entry
-	Recorder Recorder   // nil unless the object keeps history
-	Unfit    bool       // this build can run no command on the state
+	State      State
+	Leader     Leader
+	Meta       group.Meta // of the commands, with the version that the entry may raise
+	Now        int64      // the time of the entry
+	Recorder   Recorder   // nil unless the object keeps history
+	Unfit      bool       // this build can run no command on the state
+	EndsEffect bool       // see tables.Leader
 
 	// See claims.go.
 	Indexer     tables.Observer // also of the state. It is nil unless the object has global indexes
