@@ -40,6 +40,7 @@ type answers struct {
 	Rewinds []view.RewindOptions `json:",omitempty"` // they follow the Writes
 
 	clubAnswers
+	meterAnswers
 }
 
 const (
@@ -71,6 +72,7 @@ type step struct {
 	AsOf            time.Time       `json:",omitzero"`
 	CommandID       string          `json:",omitempty"`
 	Await           bool            `json:",omitempty"` // it takes a timer, an effect, a message or a transaction
+	Local           bool            `json:",omitempty"` // the node answers from its replica, without a leader
 	NotInBackup     bool            `json:",omitempty"`
 }
 
@@ -202,6 +204,9 @@ func (s step) call(ctx context.Context, node *fleet.Node) ([]byte, error) {
 	}
 	if s.isQuery() {
 		options = append(options, group.AnyMember())
+	}
+	if s.Local {
+		options = append(options, group.Local())
 	}
 	if !s.AsOf.IsZero() {
 		options = append(options, group.AsOf(s.AsOf))

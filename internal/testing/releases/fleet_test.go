@@ -24,6 +24,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/storage/retired"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -48,9 +49,10 @@ type testFleet struct {
 	dir      string
 	restored bool // from a backup
 	nodes    []*fleet.Node
-	hosts    []*engine.Host // of the nodes
-	undoers  []*undo.Undoer // of the nodes
-	own      sync.Map       // the addresses at which the nodes listen
+	hosts    []*engine.Host  // of the nodes
+	undoers  []*undo.Undoer  // of the nodes
+	retired  []*retired.List // of the nodes
+	own      sync.Map        // the addresses at which the nodes listen
 
 	// These are optional.
 	types       []group.Type                                // in place of those that config gives
@@ -58,6 +60,8 @@ type testFleet struct {
 	poster      func(coordinator.Poster) coordinator.Poster // see deps.Node
 	name        string                                      // of the fleet
 	subscribers []string                                    // further nodes, which get no copy of the catalog
+	configure   func(*fleet.Config)                         // changes the configuration of each node
+	host        func(*engine.HostConfig)                    // changes that of its engine
 }
 
 // start opens the nodes at a time, and waits until they are active.
@@ -105,6 +109,9 @@ func (f *testFleet) config(name string) fleet.Config {
 	if f.types != nil {
 		c.Types = f.types
 	}
+	if f.configure != nil {
+		f.configure(&c)
+	}
 	return c
 }
 
@@ -116,7 +123,7 @@ func (f *testFleet) stop() {
 			f.t.Error(err)
 		}
 	}
-	f.nodes, f.hosts, f.undoers = nil, nil, nil
+	f.nodes, f.hosts, f.undoers, f.retired = nil, nil, nil, nil
 }
 
 func (f *testFleet) isForeign(addr string) bool {
@@ -141,7 +148,10 @@ func (f *testFleet) parts(c fleet.Config, clock scheduler.Exec) deps.Node {
 			return o
 		},
 		Host: func(h engine.HostConfig) (*engine.Host, error) {
-			h.Exec = clock
+			h.Exec, f.retired = clock, append(f.retired, h.Retired)
+			if f.host != nil {
+				f.host(&h)
+			}
 			host, err := engine.NewHost(h)
 			f.hosts = append(f.hosts, host)
 			return host, err

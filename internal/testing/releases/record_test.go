@@ -290,7 +290,7 @@ func checkStorage(t *testing.T, work string) {
 func linePerItem(a answers) []byte {
 	text := string(encode(a))
 	for _, start := range []string{`{"Group":`, `{"Name":`, `"Bulk":`, `"Limits":`, `"Retries":`, `"Writes":`, `"Later":`,
-		`"Moments":`, `"Rewinds":`, `{"Key":`, `{"Email":`} {
+		`"Moments":`, `"Rewinds":`, `{"Key":`, `{"Email":`, `"Alone":`, `"Bell":`, `"Retired":`, `{"Dir":`} {
 		text = strings.ReplaceAll(text, start, "\n"+start)
 	}
 	return []byte(text + "\n")

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/big"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -180,7 +181,7 @@ func types() []group.Type {
 }
 
 func typeNamed(name string) group.Type {
-	for _, t := range append(append(append(types(), libraryTypes()...), purses), ticketTypes()...) {
+	for _, t := range slices.Concat(types(), libraryTypes(), ticketTypes(), []group.Type{purses, meters}) {
 		if t.TypeName() == name {
 			return t
 		}
