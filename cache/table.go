@@ -43,9 +43,10 @@ type Table struct {
 type generations struct{ recent, older *generation }
 
 // New returns an empty table.
-func New() *Table { return newTable(maxNames) }
+func New() *Table { return NewLimited(maxNames) }
 
-func newTable(limit int) *Table {
+// NewLimited returns an empty table that holds at most limit names, or two if limit is less.
+func NewLimited(limit int) *Table {
 	t := &Table{limit: max(limit/2, 1)}
 	t.Clear()
 	return t

@@ -93,7 +93,7 @@ func TestNewestWinsInAnyOrder(t *testing.T) {
 func TestTableAgainstModel(t *testing.T) {
 	names := rapid.Custom(func(t *rapid.T) string { return fmt.Sprint(rapid.IntRange(0, 300).Draw(t, "name")) })
 	rapid.Check(t, func(t *rapid.T) {
-		table, model := newTable(650), map[string]Route{} // 301 names may pass through both generations
+		table, model := NewLimited(650), map[string]Route{} // 301 names may pass through both generations
 		route := func(t *rapid.T) Route {
 			return Route{Group: ident.GroupID(rapid.IntRange(1, 3).Draw(t, "group")), Leader: ident.NodeID(rapid.IntRange(0, 3).Draw(t, "leader")), Term: rapid.Uint64Range(1, 3).Draw(t, "term")}
 		}
@@ -137,7 +137,7 @@ func TestTableAgainstModel(t *testing.T) {
 
 func TestLimitHolds(t *testing.T) {
 	for _, limit := range []int{2, 10, 5000} {
-		table := newTable(limit)
+		table := NewLimited(limit)
 		for i := range 3 * (limit + 10) {
 			table.Put(fmt.Sprint(i), Route{Group: 2, Leader: 1, Term: 1})
 			if _, ok := table.Get(fmt.Sprint(i)); !ok {
@@ -158,7 +158,7 @@ func held(t *Table) int {
 }
 
 func TestEvictionSparesWhatIsUsed(t *testing.T) {
-	table := newTable(100)
+	table := NewLimited(100)
 	table.Put("busy", Route{Group: 2, Leader: 1, Term: 1})
 	for i := range 10_000 {
 		if _, ok := table.Get("busy"); !ok {
@@ -170,7 +170,7 @@ func TestEvictionSparesWhatIsUsed(t *testing.T) {
 
 // A reader of one name never sees an older route after a newer one, even during concurrent changes.
 func TestReadersNeverSeeARouteGoBack(t *testing.T) {
-	table := newTable(100_000)
+	table := NewLimited(100_000)
 	table.Put("orders", Route{Group: 2, Leader: 1, Term: 1})
 	stop := make(chan struct{})
 	var readers, writers sync.WaitGroup

@@ -226,22 +226,6 @@ type Config struct {
 	// the node runs, it reports them as the problem setting_ignored, which fleetctl doctor shows. Everybody who may see the status
 	// sees them, so leave out secrets.
 	SettingWarnings []string
-
-	// Founders lets fresh nodes create a fleet once so many of them see each other and were given the same number, whether Join
-	// lists them or not. It must be more than half of all nodes that ever get it, or two fleets can be created. With 1, a node
-	// tries Join for 5 s, or 2 s with Local, and creates a fleet if it finds none. At most 64. With 0, Join decides.
-	//
-	// Deprecated: give all nodes the same Join.
-	Founders int
-	// Settle is used if StabilizationWindow is 0.
-	//
-	// Deprecated: use StabilizationWindow.
-	Settle time.Duration
-	// RejoinInterval is the longest pause between two attempts to reach nodes that are missing. Default 30 s, or 1 s with Local. It
-	// cannot make a pause longer.
-	//
-	// Deprecated: the nodes of a fleet together try each missing one about once a second.
-	RejoinInterval time.Duration
 }
 
 // Backups says where a node writes regular backups of the whole fleet. Each node that has a folder does this, and each at another time:
@@ -299,7 +283,6 @@ func (c Config) withDefaults() Config {
 	}
 	c.Backups.Rate = cmp.Or(c.Backups.Rate, 100<<20)
 	c.Backups.Keep = cmp.Or(c.Backups.Keep, 24)
-	dur(&c.StabilizationWindow, c.Settle)
 	if c.Local {
 		dur(&c.StabilizationWindow, 2*time.Second)
 	}
@@ -328,7 +311,8 @@ func (c Config) Validate() error {
 		return fmt.Errorf("fleet: Config.%s is %v: %s", field, value, remedy)
 	}
 	if (c.DataDir == "") == !c.InMemory {
-		return fmt.Errorf("fleet: Config.DataDir is %q and InMemory %v: %w", c.DataDir, c.InMemory, ErrNoStorage)
+		return fmt.Errorf("fleet: Config.DataDir is %q and InMemory %v: "+
+			"say where to keep data: set DataDir, or InMemory to keep nothing", c.DataDir, c.InMemory)
 	}
 	if len(c.Name) > 64 {
 		return bad("Name", fmt.Sprintf("%d bytes long", len(c.Name)), "give at most 64")
@@ -422,9 +406,6 @@ func (c Config) Validate() error {
 	}
 	if err := (httpapi.Options{Token: c.AdminToken}).Validate(); err != nil {
 		return fmt.Errorf("fleet: Config.AdminToken: %w", err)
-	}
-	if err := c.validateDeprecated(); err != nil {
-		return err
 	}
 	if err := c.validateTLS(); err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
-	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
@@ -42,7 +41,7 @@ func (n *Node) Drained() bool {
 // of nodes. DrainProgress returns how far that is, and which members cannot be replaced. Calling Forget again changes
 // nothing. Data that only this node had is lost; Forget cannot check for that, since the node is away.
 //
-// If the node is alive and not inactive, Forget returns ErrNodeInUse. With force there is no such check, and the node
+// If the node is alive and not inactive, Forget returns an error. With force there is no such check, and the node
 // is removed from the list at once, even if it still has members. If its process runs, it enters the fleet again within seconds: stop it
 // first.
 func (n *Node) Forget(ctx context.Context, node string, force bool) error {
@@ -68,7 +67,7 @@ func (n *Node) Resume(ctx context.Context, by string) error {
 // value resets a limit to its default. If one of the values is wrong, the error is group.ErrInvalidArgument, and
 // nothing changes.
 func (n *Node) SetLimits(ctx context.Context, values map[string]string) error {
-	err := n.do(ctx, control.Request{Settings: &control.SettingsRequest{Limits: api.RenameLimits(values)}})
+	err := n.do(ctx, control.Request{Settings: &control.SettingsRequest{Limits: values}})
 	return failed(err, "set limits")
 }
 

@@ -58,7 +58,6 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		types:     make(map[string]group.Type), ready: make(chan struct{}), closing: scheduler.NewLock(), closed: make(chan struct{}),
 	}
 	n.questions, n.metrics = n.inspector.Questions(), metrics.New(n.ready)
-	n.inspector.FillDeprecated(n.questions)
 	if cfg.MemberMemory < 1<<20 { // earlier releases took it, so it is no error
 		n.log.Warn("Config.MemberMemory (--member-memory) is in bytes, and so small that groups are unloaded and refused all the time: give a size such as 512MiB", "bytes", cfg.MemberMemory)
 	}
@@ -120,7 +119,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 
 	n.feed = &feed.Feed{ID: n.id, Exec: n.exec, Log: n.log, Store: n.store, Catalog: n.catalog}
 	n.bootstrap = &bootstrap.Bootstrap{
-		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, Founders: cfg.Founders, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
+		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
 		Rand: n.rand, NewID: parts.ID, Log: n.log, Exec: n.exec, Store: n.store, Wal: n.wal, Peers: n.peers, Catalog: n.catalog, Events: n.events,
 		Advertise:        func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin(parts.AdminAddr)) },
 		ExplainUnreached: n.inspector.ExplainUnreached,
@@ -283,7 +282,7 @@ func (n *Node) elected(i engine.Info) {
 }
 
 func (n *Node) openGossip(open func(gossip.Config) (peers.Gossip, error)) (err error) {
-	g, err := open(n.cfg.withDeprecated(gossip.Config{
+	g, err := open(gossip.Config{
 		Meta: gossip.Meta{
 			Fleet: n.bootstrap.Fleet, Node: n.id, Boot: n.boot, Name: n.cfg.Name, State: gossip.StateInactive,
 			ProtocolMin: wire.ProtocolMin, ProtocolMax: wire.ProtocolMax, List: bootstrap.ListID(n.cfg.Join),
@@ -291,7 +290,7 @@ func (n *Node) openGossip(open func(gossip.Config) (peers.Gossip, error)) (err e
 		},
 		Bind: n.cfg.Gossip, Advertise: n.cfg.AdvertiseGossip, Join: n.cfg.Join, Keys: n.cfg.Keys,
 		Local: n.cfg.Local, Logger: n.log, OnChange: n.peers.Changes.Raise, LastAddr: n.bootstrap.LastAddress(),
-	}))
+	})
 	if err != nil {
 		return err
 	}

@@ -53,8 +53,8 @@ func TestReferenceOfMetrics(t *testing.T) {
 	closeAtEnd(t, n)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	types := make(map[string]string)
-	// These histograms have no value, and so no type, before the first request has ended.
-	for types["raftfleet_admin_request_seconds"] == "" || types["raftfleet_admin_request_duration_seconds"] == "" {
+	// This histogram has no value, and so no type, before the first request has ended.
+	for types["raftfleet_admin_request_duration_seconds"] == "" {
 		response, err := client.Get("http://" + n.AdminAddr() + "/v1/status")
 		if err != nil {
 			t.Fatal(err)
@@ -196,9 +196,7 @@ func TestReferenceOfErrors(t *testing.T) {
 	}
 	for pkg, pattern := range map[string]string{"group": "../group/*.go", "fleet": "*.go", "client": "client/*.go"} {
 		files, _ := filepath.Glob(pattern)
-		files = slices.DeleteFunc(files, func(file string) bool {
-			return strings.HasSuffix(file, "deprecated.go") || strings.HasSuffix(file, "_test.go")
-		})
+		files = slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") })
 		for _, file := range files {
 			for _, name := range declaredIn(t, file, `(?m)^(?:var |\t)(Err\w+)(?: error)? += `) {
 				if !described[pkg+"."+name] && !described["group."+name] { // package fleet repeats some errors of package group

@@ -53,12 +53,6 @@ type Config struct {
 	// changed. It must not call Close.
 	OnChange func()
 
-	// RejoinInterval is the longest pause between two attempts to reach nodes that are missing. Default 30 s, or 1 s
-	// with Local. It cannot make a pause longer.
-	//
-	// Deprecated: the nodes of a fleet together try each missing one about once a second.
-	RejoinInterval time.Duration
-
 	// lookup replaces DNS in tests.
 	lookup func(ctx context.Context, host string) ([]net.IPAddr, error)
 
@@ -74,9 +68,6 @@ func (c *Config) Validate() error {
 	}
 	if _, _, err := net.SplitHostPort(c.Bind); err != nil {
 		return fmt.Errorf("%w: Bind is %q: want host:port (%w)", ErrInvalidConfig, c.Bind, err)
-	}
-	if c.RejoinInterval < 0 {
-		return fmt.Errorf("%w: RejoinInterval is %v: want 0 for the default, or more", ErrInvalidConfig, c.RejoinInterval)
 	}
 	for i, addr := range c.Join {
 		if err := validateAddr(addr); err != nil {

@@ -47,7 +47,7 @@ func (g *Gossip) rejoin() {
 		case <-g.sought:
 		case <-timer.C:
 		}
-		wait := jitter(g.config.withRejoinInterval(g.rejoinRound()))
+		wait := jitter(g.rejoinRound())
 		due = time.Now().Add(wait)
 		timer.Reset(wait)
 	}

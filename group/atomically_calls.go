@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
@@ -151,7 +150,7 @@ func (f functionFleet) Try(ctx context.Context, to txfunc.Object, t typedef.Tria
 	if errors.Is(err, ErrNoGroup) { // the outcome is not Final for a group that has ended and lingers
 		return typedef.TrialAnswer{Status: typedef.Missing}, err
 	} else if err != nil {
-		return typedef.TrialAnswer{}, explainTrial(err)
+		return typedef.TrialAnswer{}, err
 	}
 	a, err := typedef.TrialAnswerFormat.Decode(answer)
 	if err != nil {
@@ -162,14 +161,6 @@ func (f functionFleet) Try(ctx context.Context, to txfunc.Object, t typedef.Tria
 
 func (f functionFleet) ReadIndex(ctx context.Context, read *globalindex.Read) (globalindex.Result, error) {
 	return readIndex(stray.Own(ctx), f.Caller, read)
-}
-
-// explainTrial says what it means that a group takes a trial for an ordinary query, which only a node of an earlier release does.
-func explainTrial(err error) error {
-	if call, is := err.(*CallError); is && errors.Is(err, ErrInvalidArgument) && strings.Contains(err.Error(), "begin with an operation's name") {
-		return misuse(call.Op, call.Group, typedef.Upgrading)
-	}
-	return err
 }
 
 func (f functionFleet) Transact(ctx context.Context, steps typedef.Steps) ([][]byte, error) {

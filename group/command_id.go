@@ -1,6 +1,8 @@
 package group
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"strings"
 )
@@ -32,4 +34,51 @@ func ParseCommandID(s string) (CommandID, error) {
 		return CommandID{}, fmt.Errorf("command id %q: want two groups of sixteen hexadecimal digits with a dash between, as an unknown outcome printed it: %w", s, ErrInvalidArgument)
 	}
 	return id, nil
+}
+
+// MarshalText returns [CommandID.String], or no text for the zero value. JSON, and the arguments, results and states of
+// groups, do not use it: there an id is its two numbers.
+func (id CommandID) MarshalText() ([]byte, error) {
+	if id.IsZero() {
+		return []byte{}, nil
+	}
+	return []byte(id.String()), nil
+}
+
+// UnmarshalText reads what MarshalText wrote.
+func (id *CommandID) UnmarshalText(text []byte) error {
+	if len(text) == 0 {
+		*id = CommandID{}
+		return nil
+	}
+	parsed, err := ParseCommandID(string(text))
+	if err == nil {
+		*id = parsed
+	}
+	return err
+}
+
+// commandNumbers is a CommandID without methods.
+type commandNumbers CommandID
+
+// MarshalJSON returns an object with Session and Sequence. Without this method, package json would use MarshalText. Like
+// all methods it is promoted, so give a CommandID a field name in structs that are written as JSON.
+func (id CommandID) MarshalJSON() ([]byte, error) { return json.Marshal(commandNumbers(id)) }
+
+// UnmarshalJSON reads what MarshalJSON wrote, or a string with the text of MarshalText, which release 1 wrote. It refuses
+// other fields: they belong to a struct that embeds a CommandID, and would stay zero.
+func (id *CommandID) UnmarshalJSON(b []byte) error {
+	if !bytes.HasPrefix(b, []byte(`"`)) {
+		dec := json.NewDecoder(bytes.NewReader(b))
+		dec.DisallowUnknownFields()
+		if err := dec.Decode((*commandNumbers)(id)); err != nil {
+			return fmt.Errorf("%w in a group.CommandID: if a struct embeds it, give that field a name", err)
+		}
+		return nil
+	}
+	var text string
+	if err := json.Unmarshal(b, &text); err != nil {
+		return err
+	}
+	return id.UnmarshalText([]byte(text))
 }

@@ -53,9 +53,6 @@ type definition struct {
 	tables     *tables.Schema // nil if there are none
 	global     globalIndexes
 	closed     atomic.Bool // a machine reads the fields above
-
-	hooks     *Hooks      // see the method Hooks
-	hooksRead atomic.Bool // by a node
 }
 
 // A stateType makes and copies the states of one Go type S.

@@ -37,10 +37,7 @@ func (t revealedType) GroupHooks() *Hooks {
 			return hooked.GroupHooks()
 		}
 	}
-	if t.core == nil {
-		return nil
-	}
-	return t.core.readHooks()
+	return nil
 }
 
 // FreesSpace asks the outermost type that has an answer of its own.

@@ -119,12 +119,8 @@ func newBackupCreate(a *app) *cobra.Command {
 				return a.showing(line, func() error {
 					return a.long(cmd, func(ctx context.Context, c *httpapi.Client) error {
 						return base.backUp(ctx, c, selected, func(from io.Reader) error {
-							events, unread := c.Events(ctx, 0, false)                     // now, since a node keeps only the newest
 							head, entries, err := backup.ReadList(io.TeeReader(from, to)) // this also verifies it
 							made, listed = base.describe(head, entries), entries
-							if err == nil && !head.Verdict.Checked {
-								made.Unconfirmed = a.unconfirmedByEvents(made.ID, events, unread)
-							}
 							if errors.Is(err, io.ErrUnexpectedEOF) {
 								return failure("the connection to the node broke after "+byteSize(to.bytes.Load())+", so no backup was made",
 									"repeat the command; if the node did not stop, check the timeouts of any proxy, and whether the backup's storage stalls", httpapi.KindUnavailable)
@@ -194,19 +190,6 @@ func namesIn(list []backup.Entry) map[string]bool {
 		}
 	}
 	return names
-}
-
-// unconfirmedByEvents returns the reasons why a backup is unconfirmed, from the events of a node of release 4. unread is the error of reading them.
-func (a *app) unconfirmedByEvents(id string, events []view.Event, unread error) (reasons []string) {
-	if unread != nil {
-		fmt.Fprintln(a.errs, "warning: only the node's log says whether the backup is confirmed, because its events cannot be read: "+quote.Line(unread.Error()))
-	}
-	for _, e := range events {
-		if e.Kind == view.EventBackupUnconfirmed && strings.Contains(e.Detail, id) {
-			reasons = append(reasons, strings.TrimPrefix(e.Detail, "backup "+id+": "))
-		}
-	}
-	return reasons
 }
 
 // writeNew creates a file, but does not replace one.

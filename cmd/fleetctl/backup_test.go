@@ -190,22 +190,15 @@ func TestADisturbedBackupStaysIfItsSuccessorFails(t *testing.T) {
 	}
 }
 
-func TestOnlyEventsSayThatABackupOfRelease4IsUnconfirmed(t *testing.T) {
+func TestVerifyWarnsOfABackupWithoutAVerdict(t *testing.T) {
 	s, dir := newStand(t), t.TempDir()
-	s.node.Do(func(n *admintest.Node) {
-		n.Verdicts = []backup.Verdict{{}, {}, {Checked: true}}
-		n.EventLog = append(n.EventLog, view.Event{Seq: 1000, Kind: view.EventBackupUnconfirmed, Detail: "backup 0000000000000001: these nodes (b) did not confirm its start"})
-	})
+	s.node.Do(func(n *admintest.Node) { n.Verdicts = []backup.Verdict{{}, {Checked: true}} })
 	for _, c := range []struct {
 		name  string
-		code  int
 		older bool
-	}{{"unconfirmed", exitUnhealthy, true}, {"confirmed", exitDone, true}, {"new", exitDone, false}} {
+	}{{"release4", true}, {"new", false}} {
 		file := filepath.Join(dir, c.name)
-		code, _, errs := s.run("backup", "create", file)
-		if code != c.code || strings.Contains(errs, "unconfirmed: these nodes (b)") != (c.code != exitDone) {
-			t.Errorf("create %s: exit %d, %s", c.name, code, errs)
-		}
+		s.ok("backup", "create", file)
 		if code, _, errs := s.run("backup", "verify", file); code != exitDone || strings.Contains(errs, "an older release") != c.older {
 			t.Errorf("verify %s: exit %d, %s", c.name, code, errs)
 		}

@@ -86,7 +86,6 @@ func newLimitsReset(a *app) *cobra.Command {
 
 // changeLimits changes limits and shows the old and the new values. An empty value resets a limit.
 func (a *app) changeLimits(ctx context.Context, yes bool, values map[string]string) error {
-	values = api.RenameLimits(values)
 	limits, err := a.limits(ctx)
 	if err != nil {
 		return err

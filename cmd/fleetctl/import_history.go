@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -26,17 +25,9 @@ func (a *app) warnOfHistory(ctx context.Context, imports ...*dataimport.Import) 
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		a.warn("it is not known whether history has room for this change: %s", whyNotCompared(err))
+		a.warn("it is not known whether history has room for this change: %s", inWords(err.Error()))
 	}
 	return objects, ctx.Err()
-}
-
-// whyNotCompared explains the error of a comparison. A node of release 5 only says that it does not know a field of the request.
-func whyNotCompared(err error) string {
-	if strings.Contains(err.Error(), `unknown field "compare"`) {
-		return "the node runs release 5, which cannot compare rows"
-	}
-	return inWords(err.Error())
 }
 
 // forecast adds up the imports into all tables of a type, since these share the history of each object.

@@ -123,9 +123,6 @@ func (r *importRun) review(ctx context.Context, i int, what dataimport.Review) e
 	if loss, is := errors.AsType[*dataimport.Loss](err); is {
 		return usagef(remedy, "%s: %v", r.inputs[i].name, loss)
 	}
-	if err != nil && httpapi.KindOf(err) == httpapi.KindInvalid { // a node of release 5 does not know the request
-		return usagef("finish the upgrade of all nodes, or "+remedy, "%s: the rows that were imported cannot be checked: %s", r.inputs[i].name, whyNotCompared(err))
-	}
 	return err
 }
 

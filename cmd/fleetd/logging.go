@@ -68,6 +68,6 @@ var inFlags = strings.NewReplacer(
 	"Config.Backups.Dir", "--backup-dir",
 	"Config.Backups.Every", "--backup-every", "Config.Backups.Keep", "--backup-keep", "Config.Backups.Rate", "--backup-rate", "Config.Backups", "--backup-dir",
 	"Config.Weight", "--weight", "Config.Labels", "--label", "Config.PurgeAfter", "--purge-after", "Config.StabilizationWindow", "--stabilization-window",
-	"Config.MemberMemory", "--member-memory", "Config.ScrubEvery", "--scrub-every", "Config.EraseEvery", "--erase-every", "Config.Founders", "--founders", "Config.Settle", "--settle",
+	"Config.MemberMemory", "--member-memory", "Config.ScrubEvery", "--scrub-every", "Config.EraseEvery", "--erase-every",
 	"Config.EraseHistoryPrefix", "--erase-history-prefix", "Config.EraseHistory", "--erase-history",
 )

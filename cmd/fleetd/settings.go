@@ -74,8 +74,6 @@ type settings struct {
 	LeaveOnShutdown     bool          `toml:"leave-on-shutdown"`
 	LogLevel            logLevel      `toml:"log-level"`
 	LogFormat           logFormat     `toml:"log-format"`
-	Founders            int           `toml:"founders"` // deprecated
-	Settle              duration      `toml:"settle"`   // deprecated
 }
 
 func defaultSettings() settings {
@@ -148,7 +146,6 @@ func (s *settings) bind(f *pflag.FlagSet) {
 			"and exits with 0 only if its data is no longer needed")
 	f.Var(&s.LogLevel, "log-level", "log level: debug, info, warn or error")
 	f.Var(&s.LogFormat, "log-format", "log format: console or json")
-	s.bindDeprecated(f)
 }
 
 // flags returns a new set of flags that are bound to s.
@@ -299,9 +296,6 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 			"set --drain-timeout to 15 s less than the grace period")}
 	case s.DrainTimeout < 0:
 		return c, usageError{fmt.Errorf("--drain-timeout is %s: give 0s or more", s.DrainTimeout)}
-	}
-	if err := s.applyDeprecated(&c, log); err != nil {
-		return c, err
 	}
 	if err := s.applyBackups(&c.Backups); err != nil {
 		return c, usageError{err}

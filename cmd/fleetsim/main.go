@@ -158,7 +158,6 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.StringVar(&s.only, "only", "", "with --mutants: only bugs whose name contains one of these texts, separated by commas")
 	f.BoolVar(&s.thorough, "thorough", false, "with --mutants: the seeds or the search must find each bug of their level, without the test that was written for it; takes much longer")
 	f.DurationVar(&s.timeout, "timeout", 30*time.Minute, "with --mutants: how long to search for each bug")
-	f.DurationVar(&s.timeout, "patience", 30*time.Minute, "deprecated: the former name of --timeout")
 	f.StringVar(&s.plant, "plant", "", "build the program with this bug, and run it with the other flags")
 	f.StringVar(&scopes, "scope", "", "search every schedule of a small group within these scopes, separated by commas; small means all small ones")
 	f.StringVar(&s.broken, "broken", "", "break an assumption, so that the run must fail: nosync (disks do not sync) or wildclocks (clocks drift more than leases allow)")

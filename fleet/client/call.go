@@ -75,7 +75,7 @@ func (c *Client) newCall(op string, verb callstream.Verb, name string, body []by
 	if verb == callstream.Query || verb == callstream.Watch {
 		body = typedef.AsOf(body, o.AsOf)
 	}
-	k := &call{client: c, op: op, request: callstream.Request{Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body, ReadsIdentity: true}}
+	k := &call{client: c, op: op, request: callstream.Request{Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body}}
 	if verb != callstream.Command {
 		k.request.Options.Key, k.request.Options.CommandID = "", group.CommandID{}
 		k.attempts = attempts.Begin(attempts.Plan{Safeguard: attempts.Harmless})
@@ -88,7 +88,7 @@ func (k *call) run(ctx context.Context, do func(context.Context) ([]byte, error)
 	if err := k.checkSize(); err != nil {
 		return nil, k.failed(err)
 	}
-	if o := &k.request.Options; o.AsOf != 0 && o.Type == "" && k.request.Verb == callstream.Query { // release 4 could answer with the present state
+	if o := &k.request.Options; o.AsOf != 0 && o.Type == "" && k.request.Verb == callstream.Query {
 		k.attempts.On(attempts.RefusedForGood)
 		return nil, k.failed(fmt.Errorf("%w: a client can use AsOf only with the queries of a type", group.ErrInvalidArgument))
 	}

@@ -54,7 +54,7 @@ func TestHazard440_AReusedAddressGetsNoToken(t *testing.T) {
 	for name, stranger := range map[string]*mockNode{
 		"another fleet":   {beat: callstream.Beat{Node: 2, Fleet: 2, Ready: true}},
 		"another node":    {beat: callstream.Beat{Node: 3, Fleet: 1, Ready: true}},
-		"another program": {beat: callstream.Beat{Node: 2, Fleet: 1, Ready: true}, release6: true},
+		"another program": {beat: callstream.Beat{Node: 2, Fleet: 1, Ready: true}, noDirectory: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMocks(t, func(t *testing.T, m *mockNetwork) {
@@ -152,12 +152,12 @@ func TestBehindAProxyADirectClientKeepsItsBackoff(t *testing.T) {
 	})
 }
 
-func TestADirectClientAsksRelease6NothingNew(t *testing.T) {
+func TestADirectClientAsksOnlyNodesThatHaveADirectory(t *testing.T) {
 	withMocks(t, func(t *testing.T, m *mockNetwork) {
-		old := m.add(1, "")
-		old.release6 = true
+		first := m.add(1, "")
+		first.noDirectory = true
 		m.add(2, "")
 		m.expectCallsAt(m.connect(directTo(1)), "n1:7900")
-		is(t, 0)(m.read(time.Minute, &old.unknown), nil)
+		is(t, 0)(m.read(time.Minute, &first.unknown), nil)
 	})
 }

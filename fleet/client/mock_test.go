@@ -31,10 +31,10 @@ type mockNetwork struct {
 
 // mockNode answers each query with its own address.
 type mockNode struct {
-	beat     callstream.Beat
-	address  string
-	release6 bool
-	conns    []net.Conn
+	beat        callstream.Beat
+	address     string
+	noDirectory bool
+	conns       []net.Conn
 
 	streams, tokens, calls, unknown int
 }
@@ -141,7 +141,7 @@ func (m *mockNetwork) serve(n *mockNode, w http.ResponseWriter, r *http.Request)
 	m.mu.Unlock()
 	if r.URL.Path == callstream.Path {
 		m.stream(n, w, r)
-	} else if !n.release6 {
+	} else if !n.noDirectory {
 		w.Header().Set(callstream.ProofHeader, proof)
 	}
 }
@@ -191,12 +191,12 @@ func (m *mockNetwork) answer(n *mockNode, q *callstream.Request) *callstream.Ans
 	a := &callstream.Answer{Number: q.Number}
 	switch {
 	case q.Number == 0:
-		if a.Beat = new(n.beat); !n.release6 {
+		if a.Beat = new(n.beat); !n.noDirectory {
 			a.Beat.Nodes = m.digest
 		}
 	case q.Verb == callstream.Query:
 		a.Body, n.calls = []byte(n.address), n.calls+1
-	case n.release6:
+	case n.noDirectory:
 		n.unknown++
 	default:
 		a.Directory = &callstream.Directory{Nodes: slices.Clone(m.listed)}

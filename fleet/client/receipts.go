@@ -62,7 +62,7 @@ func (c *Client) sendReceipts() {
 	byStream := make(map[*stream][]receipt.Receipt)
 	for _, b := range c.receipts.outbox.Take() {
 		s, _ := c.choose(c.zone, b.Leader, nil)
-		if s != nil && s.beat.Load().Nodes != 0 { // a node of release 6 would refuse them
+		if s != nil {
 			byStream[s] = append(byStream[s], b.Receipts...)
 		}
 	}

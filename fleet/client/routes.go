@@ -90,7 +90,7 @@ func (c *Client) awaitGuide() *stream {
 func (c *Client) askDirectory(s *stream, q *callstream.Request) *callstream.Directory {
 	ctx, cancel := context.WithTimeout(c.life, 2*attemptTimeout)
 	defer cancel()
-	q.Timeout, q.ReadsIdentity = attemptTimeout, true
+	q.Timeout = attemptTimeout
 	answers, err := s.send(ctx, q)
 	if err != nil {
 		return nil

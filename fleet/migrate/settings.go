@@ -1,24 +1,30 @@
 package migrate
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/migrate/internal/release1"
-	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
+
+// renamedLimits has today's name for each limit of balancing that release 1 named differently.
+var renamedLimits = map[string]string{
+	"settle": "stabilization_window", "settle_most": "stabilization_max", "brake_percent": "safety_hold_percent",
+	"rest": "cooldown", "epsilon_percent": "tolerance_percent", "most_per_zone": "max_per_zone",
+}
 
 // limits returns the limits that operators have set, and notes the settings that a backup cannot have.
 func (m *migration) limits() map[string]string {
 	limits := make(map[string]string)
 	for key, value := range m.old.Settings {
-		limits[strings.TrimPrefix(key, "limit.")] = value
+		name := strings.TrimPrefix(key, "limit.")
+		limits[cmp.Or(renamedLimits[name], name)] = value
 	}
-	limits = api.RenameLimits(limits)
 	for _, name := range slices.Sorted(maps.Keys(limits)) {
 		if name == "pause" {
 			m.note("balancing was paused: it is not in the restored fleet")

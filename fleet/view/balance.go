@@ -44,13 +44,6 @@ type Balance struct {
 	Problems      []Problem      `json:"problems"`              // what no move can help
 	// Exposure is nil if the state is unknown, or if a node of release 6 plans.
 	Exposure *Exposure `json:"exposure,omitempty"`
-
-	// Deprecated: use SafetyHold.
-	Held string `json:"held,omitempty" msgpack:"-"`
-	// Deprecated: use StableFrom.
-	QuietFrom time.Time `json:"quiet_from,omitzero" msgpack:"-"`
-	// Deprecated: use CooldownUntil.
-	Rests time.Time `json:"rests_until,omitzero" msgpack:"-"`
 }
 
 // BalancePause says who paused all moves, and why.

@@ -16,15 +16,6 @@ type Skew struct {
 	CallsMax float64 `json:"calls_max_ratio,omitempty"`
 	// Exposure is nil if a node of release 6 answers.
 	Exposure *Exposure `json:"exposure,omitempty"`
-
-	// Deprecated: use MemberMax.
-	MemberMaxOverShare float64 `json:"member_max_over_share" msgpack:"-"`
-	// Deprecated: use LeaderMax.
-	LeaderMaxOverShare float64 `json:"leader_max_over_share" msgpack:"-"`
-	// Problems is empty if the node that plans does not answer within a second.
-	//
-	// Deprecated: use Balance.Problems, or Outcome.Problems.
-	Problems []Problem `json:"problems" msgpack:"-"`
 }
 
 // SkewNode is how one node is loaded.
@@ -44,10 +35,6 @@ type SkewNode struct {
 	BytesRatio float64 `json:"bytes_ratio,omitempty"` // bytes / their quota; 0 unless groups are large
 	CallsRatio float64 `json:"calls_ratio,omitempty"` // likewise, unless groups are hot
 
-	// Deprecated: use Quota.
-	Share float64 `json:"share" msgpack:"-"`
-	// Deprecated: use LeaderQuota.
-	LeaderShare float64 `json:"leader_share" msgpack:"-"`
 }
 
 // SkewZone is the same for a zone.
@@ -59,9 +46,6 @@ type SkewZone struct {
 	Quota   float64 `json:"quota"`
 	Ratio   float64 `json:"ratio"`
 	Leaders int     `json:"leaders"`
-
-	// Deprecated: use Quota.
-	Share float64 `json:"share" msgpack:"-"`
 }
 
 // Explanation is why a group is where it is.
@@ -108,8 +92,6 @@ type Candidate struct {
 
 	Usage Usage `json:"usage,omitzero"` // of all groups
 
-	// Deprecated: use Quota.
-	Share float64 `json:"share" msgpack:"-"`
 }
 
 // WhatIf asks what the fleet would look like after a change.

@@ -50,9 +50,6 @@ type Status struct {
 	IncompleteRestores []IncompleteRestore `json:"incomplete_restores,omitempty" msgpack:",omitempty"`
 	// Joining is set if the node has not joined a fleet yet. All other fields except Node, FleetID and Problems are empty then.
 	Joining *Joining `json:"joining,omitempty"`
-
-	// Deprecated: use Catalog.
-	Catalogue Catalog `json:"catalogue,omitzero" msgpack:"-"`
 }
 
 // The values of Joining.State.
@@ -71,10 +68,6 @@ type Joining struct {
 	ListedWanted int         `json:"listed_wanted"` // how many are needed to create a fleet; 0 if it is not listed
 	Errors       []JoinError `json:"errors"`        // addresses that could not be joined
 
-	// Deprecated: use ListedSeen.
-	FoundersSeen int `json:"founders_seen" msgpack:"-"`
-	// Deprecated: use ListedWanted.
-	FoundersWanted int `json:"founders_wanted" msgpack:"-"`
 }
 
 // JoinError is the last error of a join address.
@@ -144,11 +137,6 @@ type NodeDetail struct {
 	Problems []Problem  `json:"problems"`
 	// Types are those of Build, by name.
 	Types []NodeType `json:"types,omitempty"`
-
-	// Groups has the first 1000 members of the node, by name. Members says how many there are.
-	//
-	// Deprecated: use fleet.Node.Groups with GroupFilter.Node, which returns all.
-	Groups []HostedMember `json:"groups" msgpack:"-"`
 }
 
 // NotReady is a group whose member on a node is not ready.
@@ -425,9 +413,4 @@ type DrainProgress struct {
 	// Canceled: the node is not draining. Somebody made it active again, or it was started again. A node that has just
 	// been asked to drain may also report this for a moment.
 	Canceled bool `json:"canceled,omitempty"`
-
-	// Moved counts the members that have left since the answering node was first asked about this drain.
-	//
-	// Deprecated: compare Members with its first value.
-	Moved int `json:"moved" msgpack:"-"`
 }

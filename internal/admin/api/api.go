@@ -68,7 +68,7 @@ type About struct {
 	Names         bool        `msgpack:",omitempty"` // list only names, from a catalog that is up to date
 	AsIs          bool        `msgpack:",omitempty"` // list from a copy of the catalog even if it may lack groups
 	Load          bool        `msgpack:",omitempty"` // list groups with their size and load
-	NoShards      bool        `msgpack:",omitempty"` // leave out the shards of global indexes; release 6 ignores it
+	NoShards      bool        `msgpack:",omitempty"` // leave out the shards of global indexes
 	By            string      // what the busiest groups have most of: load (or empty), size, timers
 	Limit         int         // 0: no limit, or that of the question
 	WhatIf        view.WhatIf // the body of a POST

@@ -27,9 +27,6 @@ func (rd *Reader) Timers(ctx context.Context, q view.TimerQuery) (view.Timers, e
 	if err != nil {
 		return view.Timers{}, fmt.Errorf("fleet: timers of group %q: %w", q.Group, err)
 	}
-	if q.Failed && len(page.Page) > 0 && page.Page[0].Failure == nil {
-		page = applier.TimerPage{} // a leader of release 7 has no failed timers, and lists the pending ones
-	}
 	v := view.Timers{Timers: make([]view.Timer, len(page.Page))}
 	for i, t := range page.Page {
 		if v.Timers[i] = diagnostics.ViewTimer(t); page.More && i == len(page.Page)-1 {

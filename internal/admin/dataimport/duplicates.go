@@ -11,9 +11,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
-// ErrCannotCheckKeys means that a node has not listed the unique keys of rows.
-var ErrCannotCheckKeys = errors.New("a node runs release 6 or older, which cannot check keys")
-
 // Duplicates reports each row whose key in a unique global index belongs to a stored row or to an earlier line, in the
 // order of the lines. It leaves out the first skip batches and the lines that cannot be read, and changes nothing.
 func (im *Import) Duplicates(ctx context.Context, skip int, report func(*Problem), progress func(rows int)) error {
@@ -93,12 +90,8 @@ type keyedRow struct {
 // keysOf returns the rows of a batch by line. indexed is false if the table has no unique global index.
 func (im *Import) keysOf(ctx context.Context, b *batch) (rows []keyedRow, indexed bool, err error) {
 	indexed = true
-	var unchecked error
 	err = im.compare(ctx, b, relation.Edit{CheckKeys: true}, func(c compared) {
 		indexed = indexed && !c.NoUniqueIndex
-		if len(c.lines) > 0 && !c.KeysChecked {
-			unchecked = ErrCannotCheckKeys
-		}
 		keys := c.UniqueKeys
 		for i, line := range c.lines {
 			n := 0
@@ -113,14 +106,11 @@ func (im *Import) keysOf(ctx context.Context, b *batch) (rows []keyedRow, indexe
 			keys = keys[n:]
 		}
 	})
-	switch {
-	case !indexed:
+	if !indexed {
 		return nil, false, nil
-	case err != nil && strings.Contains(err.Error(), "unknown field"):
-		return nil, true, ErrCannotCheckKeys
 	}
 	slices.SortStableFunc(rows, func(a, b keyedRow) int { return a.line - b.line })
-	return rows, true, errors.Join(err, unchecked)
+	return rows, true, err
 }
 
 // fileKeys follows the keys that the lines of a file take and free.

@@ -19,7 +19,7 @@ import (
 type Effects struct {
 	Filter  effects.Filter
 	Limit   int
-	Failing bool `msgpack:",omitempty"` // release 7 ignores it
+	Failing bool `msgpack:",omitempty"`
 }
 
 // EffectsReply is the answer to Effects.
@@ -59,9 +59,6 @@ func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about api.
 		answers[node] = err == nil
 		if err != nil {
 			return
-		}
-		if about.Failing {
-			l = l.OnlyFailing()
 		}
 		v.Total += l.Total
 		for _, s := range l.Oldest {

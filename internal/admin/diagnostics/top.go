@@ -43,13 +43,12 @@ type Busy struct {
 	Refused   []view.Refused
 	Slow      []timing.Operation `msgpack:",omitempty"`
 	Conflicts []view.Conflicts   `msgpack:",omitempty"`
-	Filtered  bool               `msgpack:",omitempty"` // the node has applied Busiest.List; only release 7 asks
 }
 
 // BusiestHere answers rpc.OpBusiest: the groups that this node leads, the calls that it has refused, its slow operations and its conflicts.
 func (in *Inspector) BusiestHere(r Busiest) Busy {
 	if r.List != nil {
-		return Busy{Groups: in.loadsHere(r), Filtered: true}
+		return Busy{Groups: in.loadsHere(r)}
 	}
 	limit := listLimit(r.Limit)
 	led := in.Reports.Busiest(r.Order, limit, func(id ident.GroupID) bool { return in.listsGroup(id, r.NoShards) })

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"net/http"
 	"slices"
 	"time"
 
@@ -19,16 +18,7 @@ const scanSilence = time.Minute
 
 // Schema implements relation.Source.
 func (c *Client) Schema(ctx context.Context) (relation.Schema, error) {
-	schema, err := fetch[relation.Schema](ctx, c, request{route: routeSchema})
-	return schema, c.unlessTooOld(err)
-}
-
-// unlessTooOld explains the error of a node whose release lacks the routes of scans.
-func (c *Client) unlessTooOld(err error) error {
-	if e, is := errors.AsType[*Error](err); is && e.Status == http.StatusNotFound && e.Kind == KindNotFound {
-		return newError(KindRefused, "upgrade all nodes", fmt.Sprintf("the node at %s runs an older release, which cannot scan tables", c.base))
-	}
-	return err
+	return fetch[relation.Schema](ctx, c, request{route: routeSchema})
 }
 
 // Scan implements relation.Source.
@@ -68,7 +58,7 @@ func (c *Client) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.B
 			_, err = c.do(asking, request{route: routeScan, body: body, receive: receive})
 		}
 		if err != nil {
-			yield(relation.Batch{}, c.unlessTooOld(err))
+			yield(relation.Batch{}, err)
 		}
 	}
 }

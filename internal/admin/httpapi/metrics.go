@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -23,16 +24,14 @@ type metrics struct {
 	registered []prometheus.Collector
 	requests   *prometheus.CounterVec
 	seconds    *prometheus.HistogramVec
-	former     *prometheus.HistogramVec // the same as seconds
 	show       http.Handler
 	showShare  func() http.Handler // for fleet=voters
 	status     *statusSource
 }
 
 func newMetrics(node Node, o Options) (*metrics, error) {
-	buckets := []float64{.001, .005, .025, .1, .5, 2, 10, 60}
 	m := &metrics{
-		registerer: o.Registerer, status: newStatusSource(node), former: newFormerSeconds(buckets),
+		registerer: o.Registerer, status: newStatusSource(node),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftfleet_admin_requests_total",
 			Help: "Requests to the admin API by path pattern, method and status.",
@@ -40,7 +39,7 @@ func newMetrics(node Node, o Options) (*metrics, error) {
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "raftfleet_admin_request_duration_seconds",
 			Help:    "Duration of requests to the admin API, by path pattern.",
-			Buckets: buckets,
+			Buckets: []float64{.001, .005, .025, .1, .5, 2, 10, 60},
 		}, []string{"path"}),
 	}
 	gatherer := o.Gatherer
@@ -53,7 +52,7 @@ func newMetrics(node Node, o Options) (*metrics, error) {
 			gatherer = prometheus.DefaultGatherer
 		}
 	}
-	ofNode := append([]prometheus.Collector{m.requests, m.seconds, m.former}, o.Collectors...)
+	ofNode := append([]prometheus.Collector{m.requests, m.seconds}, o.Collectors...)
 	for _, c := range append(ofNode, &fleetCollector{node: node, status: m.status, byGroup: o.GroupMetrics}) {
 		if err := m.registerer.Register(c); err != nil {
 			m.unregister()
@@ -96,7 +95,6 @@ func (m *metrics) observe(pattern, method string, status int, took time.Duration
 	}
 	m.requests.WithLabelValues(pattern, method, strconv.Itoa(status)).Inc()
 	m.seconds.WithLabelValues(pattern).Observe(took.Seconds())
-	m.former.WithLabelValues(pattern).Observe(took.Seconds())
 }
 
 func (s *Server) showMetrics(w http.ResponseWriter, r *http.Request) error {
@@ -148,7 +146,7 @@ func describeMetric(list *[]*prometheus.Desc, name, help string, labels ...strin
 }
 
 func (c *fleetCollector) Describe(to chan<- *prometheus.Desc) {
-	all := append([]*prometheus.Desc{catalogueHasLeader}, fleetDescs...)
+	all := slices.Clone(fleetDescs)
 	if c.byGroup {
 		all = append(all, groupDescs...)
 	}
@@ -206,7 +204,6 @@ func (c *fleetCollector) Collect(to chan<- prometheus.Metric) {
 	gauge(atRiskDesc, float64(status.GroupsAtRisk))
 	gauge(movesDesc, float64(status.MovesInFlight))
 	gauge(catalogLeaderDesc, truth(status.Catalog.Leader != ""))
-	gauge(catalogueHasLeader, truth(status.Catalog.Leader != ""))
 	if c.byGroup {
 		ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 		defer cancel()

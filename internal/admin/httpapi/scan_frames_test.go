@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/data/relation"
@@ -48,25 +45,5 @@ func TestOnlyAWholeScanEndsWithoutAnError(t *testing.T) {
 		if errors.Is(err, io.EOF) != (size == len(wholeAnswer)) {
 			t.Errorf("%d bytes: %v", size, err)
 		}
-	}
-}
-
-func TestAScanOfAnOlderNodeSaysToUpgrade(t *testing.T) {
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		writeError(w, newError(KindNotFound, "", "there is no such path here"))
-	}))
-	defer old.Close()
-	c, err := NewClient(old.URL, ClientOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	_, err = c.Schema(t.Context())
-	errs := []error{err}
-	for _, err := range c.Scan(t.Context(), relation.Scan{Parts: framedParts}) {
-		errs = append(errs, err)
-	}
-	if len(errs) != 2 || !strings.Contains(RemedyOf(errs[0]), "upgrade") || !strings.Contains(RemedyOf(errs[1]), "upgrade") {
-		t.Error(errs)
 	}
 }

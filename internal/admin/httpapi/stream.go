@@ -56,8 +56,7 @@ type callStream struct {
 	body     *arrivingRequest
 	requests callstream.Reader
 
-	inline  inlining
-	silence silence
+	inline inlining
 
 	next        chan streamCall // to an idle worker
 	calls, idle atomic.Int32
@@ -71,6 +70,12 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 	if !ok || r.Header.Get("Content-Type") != callstream.ContentType {
 		return newError(KindInvalid, "use the Go package fleet/client, or "+routeCall, "this path takes only "+callstream.ContentType).withStatus(http.StatusUnsupportedMediaType)
 	}
+	if r.Header.Get(callstream.SentHeader) == "" {
+		// Old clients give up at once on this status, and show the message and the remedy.
+		return newError(KindRefused, "build the program with a newer version of package fleet/client",
+			"the client is of release 7 or older, and this node serves only clients of release 8 or later").
+			withStatus(http.StatusForbidden)
+	}
 	control := http.NewResponseController(w)
 	if err := control.EnableFullDuplex(); err != nil {
 		return fmt.Errorf("the HTTP server cannot answer while it reads: %w", err)
@@ -78,7 +83,6 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 	ctx, end := context.WithCancel(r.Context())
 	defer context.AfterFunc(s.life, end)()
 	t := &callStream{server: s, node: node, request: r, who: callerOf(r), ctx: ctx, end: end, answers: callstream.NewQueue(ctx.Done()), next: make(chan streamCall)}
-	t.silence.begin(r)
 	t.ctx = quota.WithCrowding(ctx, quota.Crowding{Crowded: t.crowded, Repeats: true})
 	t.out = flushing{r.Context(), w, control}
 	t.body = newArrivingRequest(r.Body, s.memory.For(t.user(routeCalls)), end)
@@ -146,10 +150,6 @@ func (t *callStream) beat() {
 	for {
 		select {
 		case <-ticks.C:
-			if !t.silence.beat() {
-				t.end()
-				return
-			}
 			t.send(&callstream.Request{}, t.node.Beat())
 		case <-t.ctx.Done():
 			return
@@ -173,9 +173,6 @@ func (t *callStream) read() error {
 		}
 		if t.ctx.Err() != nil { // its token may have been taken away
 			return t.ctx.Err()
-		}
-		if !t.silence.interrupt() {
-			return errSilentStream
 		}
 		switch q.Verb {
 		case callstream.Cancel:
@@ -301,9 +298,7 @@ func (t *callStream) query(c streamCall, inline bool) (reads bool) {
 		t.beginInline(ctx)
 		defer t.endInline(ctx) // after a panic, nobody must take over a stream that has ended
 	}
-	t.silence.reads.Add(1)
 	a := t.answer(ctx, c.Request)
-	t.silence.reads.Add(-1)
 	t.inline.judge(time.Since(began), ctx.end())
 	t.calls.Add(-1) // before the client can send the next one
 	if reads = inline && t.endInline(ctx); reads && a.Size() <= callBytes {
@@ -324,10 +319,6 @@ func (t *callStream) call(c streamCall) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	if t.silence.isTooLong() { // this process was paused. From here on, a pause counts toward the timeout
-		t.end()
-		return
-	}
 	a := t.answer(ctx, q)
 	if size := a.Size(); size > callstream.MaxAnswerBytes {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("a client takes %d bytes, and this result has %d: %w", callstream.MaxAnswerBytes, size, group.ErrResultLost))}
@@ -383,8 +374,6 @@ func (t *callStream) startWatch(q *callstream.Request) {
 	t.tasks.Go(func() {
 		defer t.endAfterPanic()
 		defer func() { forget(); place.Release(); bytes.Release() }()
-		t.silence.reads.Add(1)
-		defer t.silence.reads.Add(-1)
 		for a := range t.node.Answers(ctx, q, t.who.Rights) {
 			if ctx.Err() != nil || !t.send(q, a) {
 				return

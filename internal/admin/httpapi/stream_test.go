@@ -2,10 +2,12 @@ package httpapi_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"iter"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -86,6 +88,7 @@ func openRawStream(t *testing.T, n *streamNode) rawStream {
 	body, out := io.Pipe()
 	r, _ := http.NewRequestWithContext(t.Context(), "POST", "http://"+n.addr+callstream.Path, body)
 	r.Header = http.Header{"Content-Type": {callstream.ContentType}, httpapi.AdminHeader: {"test"}}
+	r.Header.Set(callstream.SentHeader, "1")
 	r.ContentLength, r.Close = -1, true
 	response, err := http.DefaultClient.Do(r)
 	if err != nil || response.StatusCode != 200 {
@@ -105,6 +108,31 @@ func (s rawStream) next() *callstream.Answer {
 		if a, err := s.in.Answer(); err != nil || a.Beat == nil {
 			return a
 		}
+	}
+}
+
+// Such a client does not say when it sent a command, so a late attempt could outlive a forgotten rejection.
+func TestHazard485_AClientOfRelease7IsRefused(t *testing.T) {
+	n := startStreamNode(t, 1)
+	body, out := io.Pipe()
+	defer out.Close()
+	r, _ := http.NewRequestWithContext(t.Context(), "POST", "http://"+n.addr+callstream.Path, body)
+	r.Header = http.Header{"Content-Type": {callstream.ContentType}, httpapi.AdminHeader: {"client"}}
+	r.ContentLength, r.Close = -1, true
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusForbidden {
+		t.Fatalf("the status is %s", response.Status)
+	}
+	var refusal struct{ Error, Remedy string }
+	if err := json.NewDecoder(response.Body).Decode(&refusal); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(refusal.Error, "release 7 or older") || !strings.Contains(refusal.Remedy, "fleet/client") {
+		t.Errorf("the refusal is %+v", refusal)
 	}
 }
 

@@ -35,7 +35,7 @@ const (
 
 // Accepts reports whether this program runs beside a node whose program knows versions up to known. That is true from the previous
 // release on.
-func Accepts(known uint8) bool { return known >= Release7 }
+func Accepts(known uint8) bool { return known >= Release8 }
 
 // CanRise reports whether a program that knows versions up to known lets a fleet rise above its present version.
 func CanRise(present, known uint8) bool { return known > present }

@@ -58,7 +58,6 @@ type Bootstrap struct {
 	FleetName string
 	// FindsAddress says that the node's gossip address comes from DNS or from the machine's routes.
 	FindsAddress bool
-	Founders     int    // see deprecated.go
 	GossipAddr   string // where gossip was told to listen
 	Local        bool
 	Folder       string // for messages

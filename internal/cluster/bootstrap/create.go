@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -78,7 +77,7 @@ func (b *Bootstrap) findFleet(ctx context.Context) error {
 			}
 		}
 		if wait <= 0 {
-			if len(b.Join) == 0 && b.Founders <= 1 {
+			if len(b.Join) == 0 {
 				return b.create(ident.FleetID(b.NewID()))
 			}
 			if wait, why = b.createTogether(ctx); why == nil {
@@ -101,7 +100,7 @@ var ErrListening = errors.New("it listens for a few seconds whether a fleet miss
 // listensFor returns how much longer this fresh node listens; it is negative afterwards. If the system chose the port,
 // no fleet can miss a node at this address, and the node does not listen.
 func (b *Bootstrap) listensFor() time.Duration {
-	if _, port, err := net.SplitHostPort(b.GossipAddr); err == nil && port == "0" && !b.looksAround() {
+	if _, port, err := net.SplitHostPort(b.GossipAddr); err == nil && port == "0" {
 		return 0
 	}
 	listen := listenFirst
@@ -156,12 +155,10 @@ type ListedNodes struct {
 
 	failedVote error // why this node's last vote has chosen nobody, or nil
 	hasNames   bool  // the list has host names, which may be those of other machines
-
-	founders int // see deprecated.go
 }
 
 // Majority is how many of them it takes to create a fleet.
-func (l *ListedNodes) Majority() int { return cmp.Or(l.founders, l.Size/2+1) }
+func (l *ListedNodes) Majority() int { return l.Size/2 + 1 }
 
 // Has reports whether a node is one of the fresh nodes.
 func (l *ListedNodes) Has(id ident.NodeID) bool {
@@ -171,8 +168,6 @@ func (l *ListedNodes) Has(id ident.NodeID) bool {
 // Missing returns the reason why a fresh node cannot create a fleet with them.
 func (l *ListedNodes) Missing(own ident.NodeID) error {
 	switch {
-	case len(l.Fresh) < l.founders && len(l.other) == 0:
-		return l.missingFounders()
 	case len(l.other) > 0 && len(l.Fresh) < l.Majority():
 		return fmt.Errorf("another version runs at %s", strings.Join(l.other, ", "))
 	case len(l.unlike) > 0:
@@ -193,8 +188,6 @@ func (l *ListedNodes) Missing(own ident.NodeID) error {
 // Remedy says what to do about that reason.
 func (l *ListedNodes) Remedy(own ident.NodeID) string {
 	switch {
-	case len(l.Fresh) < l.founders && len(l.other) == 0:
-		return foundersRemedy
 	case len(l.other) > 0 && len(l.Fresh) < l.Majority():
 		return "run the same version on all nodes; stop a fleet of release 1 and convert it with fleetd migrate"
 	case len(l.unlike) > 0:
@@ -224,9 +217,6 @@ func isLoopback(addr string) bool {
 
 // Listed returns the nodes that gossip found at the join addresses.
 func (b *Bootstrap) Listed() *ListedNodes {
-	if b.Founders > 0 {
-		return b.founders()
-	}
 	seeds := b.Peers.Gossip.Seeds()
 	l := &ListedNodes{Size: len(seeds), addr: b.Peers.Gossip.Addr(), hasNames: slices.ContainsFunc(b.Join, canMove)}
 	if failed := b.failedVote.Load(); failed != nil {

@@ -43,7 +43,7 @@ func (b *Bootstrap) ShareRefusals(ctx context.Context) {
 // early would split a fleet.
 var refusalOperations = map[int]rpc.Operation{
 	feature.Release4: rpc.OpRefuseRelease4, feature.Release5: rpc.OpRefuseRelease5,
-	feature.Release6: rpc.OpRefuseRelease6,
+	feature.Release6: rpc.OpRefuseRelease6, feature.Release7: rpc.OpRefuseRelease7,
 }
 
 // refusalRequests returns the encoded requests for a list of refusals.

@@ -75,7 +75,7 @@ func (s *states) patchFrom(
 		switch {
 		case h.Index < least && !h.Saved:
 			return errBehind
-		case !h.Patch: // a node of release 7 sends the whole state
+		case !h.Patch:
 			return applier.ErrNoPatch
 		}
 		g.Index = h.Index

@@ -26,7 +26,7 @@ type Comparison struct {
 
 	// UniqueKeys are the keys that the rows would have after the edit, in the order of the rows. See Edit.CheckKeys.
 	UniqueKeys []UniqueKey `json:"unique_keys,omitempty"`
-	// KeysChecked is false if the object's leader runs release 6, which lists no keys.
+	// KeysChecked confirms Edit.CheckKeys. The fleetctl of release 8 requires it.
 	KeysChecked bool `json:"keys_checked,omitempty"`
 	// NoUniqueIndex says that the table has no keys to check. No object was read, so all other fields are empty.
 	NoUniqueIndex bool `json:"no_unique_index,omitempty"`

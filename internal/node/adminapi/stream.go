@@ -36,7 +36,6 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 		return n.takeReceipts(ctx, q, rights)
 	}
 	if a.Failure = n.accept(ctx, q, rights); a.Failure != nil {
-		a.Doubt(q)
 		return a
 	}
 	var err error
@@ -70,8 +69,6 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 			a.Failure.Settled, a.Failure.Retry = true, false
 		}
 	}
-	a.Doubt(q)
-	a.SpellOut(q)
 	if route, ok := n.Router().Table.Get(q.Name); ok {
 		a.Leader = route.Leader
 	} else if err == nil || a.Failure != nil && a.Failure.Machine {

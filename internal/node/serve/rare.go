@@ -91,7 +91,7 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 	case rpc.OpGivenUp:
 		g, _, err := rpc.DecodeGroup(b) // the request has a node id in place of the group id
 		return s.Bootstrap.ServeGivenUp(ident.NodeID(g)), err
-	case rpc.OpRefuse, rpc.OpRefuseRelease4, rpc.OpRefuseRelease5, rpc.OpRefuseRelease6:
+	case rpc.OpRefuse, rpc.OpRefuseRelease4, rpc.OpRefuseRelease5, rpc.OpRefuseRelease6, rpc.OpRefuseRelease7:
 		return rpc.Handle(body, rpc.Infallible(s.Bootstrap.ServeRefuse))
 	case rpc.OpEnter:
 		return rpc.Encoded(s.Bootstrap.ServeEnter())

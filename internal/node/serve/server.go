@@ -153,14 +153,14 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 		}
 		s.queries.gaveUp.Add(ticket)
 		reply(rpc.AnswerBody(nil))
-	case rpc.OpQuery, rpc.OpTicketQuery:
+	case rpc.OpTicketQuery:
 		g, ticket, query, err := rpc.DecodeQuery(b)
 		if err != nil {
 			return err
 		}
 		ctx, reply := s.Router.TraceQuery(g, caller, reply)
 		s.queries.ask(g, s.queries.caller(ctx, from, ticket), typedef.ReadQuery(query), reply)
-	case rpc.OpWatch, rpc.OpTicketWatch:
+	case rpc.OpTicketWatch:
 		g, ticket, known, query, err := rpc.DecodeWatch(b)
 		if err != nil {
 			return err

@@ -98,16 +98,6 @@ type List struct {
 	Oldest []Status
 }
 
-// OnlyFailing returns what ListFailing would have listed of l. Release 7 lists all effects, even if it is asked for the
-// failing ones. The total of such a list says nothing about them, so only those in the list are counted.
-func (l List) OnlyFailing() List {
-	failing := slices.DeleteFunc(slices.Clone(l.Oldest), func(s Status) bool { return !isFailing(s.State, s.Failures) })
-	if len(failing) == len(l.Oldest) {
-		return l
-	}
-	return List{Total: len(failing), Oldest: failing}
-}
-
 func isFailing(s State, failures int) bool {
 	return s.waitsForOperator() || (failures > 0 && s != Succeeded)
 }

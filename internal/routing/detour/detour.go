@@ -50,7 +50,8 @@ func isRelayable(op rpc.Operation) bool {
 	case rpc.OpRelay: // it could go in a circle
 		return false
 	case rpc.OpForwardMove, rpc.OpReadState, rpc.OpBatch, rpc.OpSeeds, rpc.OpPlant, rpc.OpStart, rpc.OpCreateVote,
-		rpc.OpRefuse, rpc.OpRefuseRelease4, rpc.OpRefuseRelease5, rpc.OpRefuseRelease6, rpc.OpRecoverCatalog:
+		rpc.OpRefuse, rpc.OpRefuseRelease4, rpc.OpRefuseRelease5, rpc.OpRefuseRelease6, rpc.OpRefuseRelease7,
+		rpc.OpRecoverCatalog:
 		return false
 	}
 	return true
@@ -78,10 +79,10 @@ func (w *Wire) Relay(b []byte, now time.Time, reply func([]byte)) {
 	}
 	deadline, isCall := now.Add(rpc.ServeTimeout), true
 	switch rpc.Operation(inner[0]) {
-	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpQuery, rpc.OpReadIndex, rpc.OpCancelQuery:
+	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpReadIndex, rpc.OpCancelQuery:
 	case rpc.OpTicketQuery:
 		deadline = time.Time{} // its sender decides how long it may take, and cancels it
-	case rpc.OpWatch, rpc.OpTicketWatch:
+	case rpc.OpTicketWatch:
 		deadline = deadline.Add(watch.PollTime)
 	default:
 		isCall = false

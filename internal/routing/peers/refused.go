@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
-// Nodes of releases 2 to 6 are refused, see feature.Accepts. Their handshake and their gossip are accepted,
+// Nodes of releases 2 to 7 are refused, see feature.Accepts. Their handshake and their gossip are accepted,
 // so only a heartbeat gives them away. From then on the wire has no connection to that process, and it counts as down
 // although gossip hears it. An old node sends heartbeats only to nodes that it knows, so nodes share the list of
 // refused nodes, see bootstrap.ShareRefusals.
@@ -24,7 +24,7 @@ import (
 
 // TooOldRemedy says what to do about a TooOld.
 const TooOldRemedy = "if most nodes are upgraded, upgrade the rest; otherwise restart the upgraded nodes with the old program, and run no recovery; " +
-	"then upgrade the fleet to release 7 first, one release at a time, " +
+	"then upgrade the fleet to release 8 first, one release at a time, " +
 	"or stop all nodes and start them with the new program"
 
 // TooOld describes a process that is refused because of its release.
@@ -38,7 +38,7 @@ type TooOld struct {
 
 // Reason says why the process is refused.
 func (o *TooOld) Reason() string {
-	return fmt.Sprintf("node %s runs release %d, and upgraded nodes work only with release 7 or later", o.Name, o.Release)
+	return fmt.Sprintf("node %s runs release %d, and upgraded nodes work only with release 8 or later", o.Name, o.Release)
 }
 
 func (o *TooOld) Error() string { return o.Reason() + ": " + TooOldRemedy }

@@ -36,7 +36,7 @@ type Operation uint8
 const (
 	OpCommand        Operation = iota + 1 // group(8) session(8) sequence(8) slots(4) timeout(4) body
 	OpRegister                            // group(8): opens a session
-	OpQuery                               // group(8) body: an OpTicketQuery without a ticket, see DecodeQuery
+	_                                     // no longer used
 	OpReadIndex                           // group(8), and a byte if no query follows: see AppendConfirm and AppendProbe
 	OpLocate                              // router.LocateRequest: where is the group of this name
 	OpStatus                              // group(8): what the member on that node knows
@@ -58,7 +58,7 @@ const (
 	OpRelay                               // node(8) request: for a leader that the sender cannot reach
 	OpQuestion                            // a question about the fleet, for a node that has the catalog
 	OpGivenUp                             // node(8): whether the catalog lists it as dead, and which catalog the other node follows
-	OpWatch                               // group(8) index(8) sum(16) query: see engine.Calls.Watch
+	_                                     // no longer used
 	OpPending                             // group(8): the timers and effects of the group; with an applier.TimerQuery after it: that page of its timers
 	OpLeaders                             // groups: their leaders, as the members there know them
 	OpTraced                              // trace(24) request: a command or query that is traced
@@ -94,7 +94,7 @@ const (
 	OpRefuseRelease4                      // as OpRefuse, for processes that release 5 still accepts
 	OpIndexRead                           // a globalindex.Read as a query, from a node that has no copy of the catalog
 	OpMembersDigest                       // a node: a digest of the members that the current catalog lists for it
-	OpTicketWatch                         // group(8) ticket(16) index(8) sum(16) query: an OpWatch that OpCancelQuery can cancel
+	OpTicketWatch                         // group(8) ticket(16) index(8) sum(16) query: see engine.Calls.Watch; OpCancelQuery can cancel it
 	OpCallers                             // homes.Report: the calls of groups that have entered the fleet at the sender
 	OpRefuseRelease5                      // as OpRefuse, for processes that release 6 still accepts
 	OpFeed                                // feed.Request: a subscriber's changes of the catalog
@@ -110,6 +110,7 @@ const (
 	OpRetired                             // control.retiredRequest: groups that must never serve again
 	OpFailingTimers                       // api.About: the objects whose timers keep failing there
 	OpPlant                               // control.PlantRequest: the first states of restored groups
+	OpRefuseRelease7                      // as OpRefuse, for processes that release 8 still accepts
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
@@ -220,14 +221,9 @@ func AppendWatch(dst []byte, g ident.GroupID, t cancellation.Ticket, known watch
 	return append(append(dst, known.Sum[:]...), query...)
 }
 
-// DecodeWatch reads what AppendWatch wrote, or an OpWatch, which release 7 sends while the cluster version is below 6.
-// The query aliases b.
+// DecodeWatch reads what AppendWatch wrote. The query aliases b.
 func DecodeWatch(b []byte) (g ident.GroupID, t cancellation.Ticket, known watch.Known, query []byte, err error) {
-	if len(b) > 0 && Operation(b[0]) == OpTicketWatch {
-		g, t, b, err = DecodeQuery(b)
-	} else {
-		g, b, err = DecodeGroup(b)
-	}
+	g, t, b, err = DecodeQuery(b)
 	if err != nil || len(b) < knownBytes {
 		return 0, t, known, nil, ErrMalformedRequest
 	}
@@ -235,7 +231,7 @@ func DecodeWatch(b []byte) (g ident.GroupID, t cancellation.Ticket, known watch.
 	return g, t, known, b[knownBytes:], nil
 }
 
-// EncodeWatched makes the answer to an OpWatch request: index(8) body.
+// EncodeWatched makes the answer to an OpTicketWatch request: index(8) body.
 func EncodeWatched(a watch.Answer) []byte {
 	return append(binary.LittleEndian.AppendUint64(make([]byte, 0, 8+len(a.Body)), a.Index), a.Body...)
 }

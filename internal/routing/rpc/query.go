@@ -17,11 +17,10 @@ func AppendQuery(dst []byte, g ident.GroupID, t cancellation.Ticket, query []byt
 	return append(appendTicket(AppendGroup(dst, OpTicketQuery, g, nil), t), query...)
 }
 
-// DecodeQuery reads what AppendQuery wrote, or an OpQuery. Nodes of release 5 and earlier send that one, and may still
-// call as clients if they were never activated. The query aliases b.
+// DecodeQuery reads what AppendQuery wrote. The query aliases b.
 func DecodeQuery(b []byte) (g ident.GroupID, t cancellation.Ticket, query []byte, err error) {
-	if g, query, err = DecodeGroup(b); err != nil || Operation(b[0]) == OpQuery {
-		return g, t, query, err
+	if g, query, err = DecodeGroup(b); err != nil {
+		return 0, t, nil, err
 	}
 	if len(query) < ticketBytes {
 		return 0, t, nil, ErrMalformedRequest

@@ -81,6 +81,7 @@ func TestNames(t *testing.T) {
 		if strings.Contains(document, "coming-from") { // the first column names another library
 			text = regexp.MustCompile(`(?m)^\|[^|]*\|`).ReplaceAllString(text, "")
 		}
+		text = regexp.MustCompile(`(?m)^\| Where \| Removed \|.*\n(\|.*\n)*`).ReplaceAllString(text, "") // in the changelog
 		for _, code := range quoted.FindAllString(text, -1) {
 			for _, m := range flagOrName.FindAllStringSubmatch(code, -1) {
 				if !exists[m[1]+m[2]+m[3]] {

@@ -60,7 +60,6 @@ var numbers = []struct{ document, source string }{
 	{"up to 1,024 in total", "maxAttempts = 1024"},
 	{"grows from 100 ms to about a minute", "firstBackoff, lastBackoff = 100 * time.Millisecond, time.Minute"},
 	{"After ten failures", "reportedFailures = 10"},
-	{"lists only the first 1,000 groups", "maxHostedMembers = 1000"},
 	{"finishes the removal after 10 s", "removalGrace = 10 * time.Second"},
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // A fleet under load is upgraded node by node from the real program of the last release to today's. Before the last node is upgraded,
-// one goes back. Nodes of releases 2 to 6 are refused, so their fleets are upgraded while they are stopped. Every
+// one goes back. Nodes of releases 2 to 7 are refused, so their fleets are upgraded while they are stopped. Every
 // acknowledged command is applied once. fleetd has no type with tables, so examples/chat has such a test too.
 func TestUpgradeFromEachRelease(t *testing.T) {
 	t.Parallel()

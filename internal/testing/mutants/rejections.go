@@ -4,7 +4,7 @@ package mutants
 const (
 	rejectionsInAGroup = "./internal/state/rsm -run ^TestHazard485_"
 	rejectionsOnANode  = "./internal/testing/integration/calls -run ^TestHazard485_"
-	silentStreams      = "./internal/admin/httpapi -run ^TestHazard485_"
+	oldClients         = "./internal/admin/httpapi -run ^TestHazard485_"
 )
 
 // inRejections returns a bug that forgets a key too early or never, or lets a late attempt through afterward.
@@ -30,6 +30,6 @@ var rejectionMutants = []Mutant{
 		"g.OnlyRejections && !e.Effects", "false", rejectionsOnANode),
 	inRejections("late-attempt-outlives-its-rejection", "fleet/client/call.go",
 		"q.Sent = s.stamp.Load()", "q.Sent = 0", rejectionsOnANode),
-	inRejections("silent-stream-of-an-old-client-stays", "internal/admin/httpapi/stream_silence.go",
-		"s.opened = time.Now()", "_ = s", silentStreams),
+	inRejections("old-client-is-served", "internal/admin/httpapi/stream.go",
+		`r.Header.Get(callstream.SentHeader) == ""`, "false", oldClients),
 }

@@ -25,7 +25,8 @@ type Names map[string]bool
 // Add adds a line.
 func (n Names) Add(format string, args ...any) { n[fmt.Sprintf(format, args...)] = true }
 
-// Check fails for each line of a release's list that n lacks. While a release is recorded, it writes the list instead.
+// Check fails for each line of the last release's list that n lacks, unless testdata/removed.txt has it. While a release
+// is recorded, it writes the list instead.
 func (n Names) Check(t testing.TB, list string) {
 	t.Helper()
 	file := filepath.Join("names", list+".txt")
@@ -38,17 +39,27 @@ func (n Names) Check(t testing.TB, list string) {
 		}
 		return
 	}
-	for _, r := range All(t) {
-		text, err := os.ReadFile(filepath.Join(r.Dir, file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimSpace(line); !n[line] {
-				t.Errorf("%s has %q, which is gone or has changed: keep it, and add the new one beside it", r.Name, line)
-			}
+	all := All(t)
+	last := all[len(all)-1]
+	removed := readLines(t, filepath.Join(Root(t), "testdata", "removed.txt"))
+	for _, line := range readLines(t, filepath.Join(last.Dir, file)) {
+		if !n[line] && !slices.ContainsFunc(removed, func(name string) bool { return isAbout(list+": "+line, name) }) {
+			t.Errorf("%s has %q in %s, which is gone or has changed: keep it, and add the new one beside it", last.Name, line, list)
 		}
 	}
+}
+
+// isAbout reports whether a line describes a name, or a field below it.
+func isAbout(line, name string) bool {
+	rest, found := strings.CutPrefix(line, name)
+	return found && (rest == "" || strings.ContainsAny(rest[:1], " .["))
+}
+
+func readLines(t testing.TB, path string) []string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	must(t, err)
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
 // AddCommands adds a command and those below it, with their aliases and all flags that they accept.

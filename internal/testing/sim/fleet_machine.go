@@ -179,7 +179,7 @@ func (m *machine) parts(p *process) deps.Node {
 		holders = 3
 	}
 	if f.plan.fewHolders() && !f.plan.countsTrips {
-		routes = cache.NewLimited(2) //lint:ignore SA1019 only tests need a tiny cache
+		routes = cache.NewLimited(2)
 	}
 	return deps.Node{
 		Holders: holders, Routes: routes,

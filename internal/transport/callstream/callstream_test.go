@@ -77,24 +77,16 @@ func TestOnlyNodesSendRequestsOfGroups(t *testing.T) {
 
 func TestBadFramesAreRefused(t *testing.T) {
 	whole := filled[Request]().Append(nil)
-	release7 := len(whole) - 1 // without Sent
-	release5 := release7 - 1   // also without Tentative
-	release4 := release5 - 2   // also without ReadsIdentity and Overtime
-	old := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:release7]), 0)))
-	if q, err := old.Request(); err != nil || q.Sent != 0 || q.IsLate(1<<40) {
-		t.Errorf("a frame of release 7: %+v, %v", q, err)
-	}
-	if q, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:release5]), 0))).Request(); err != nil || !q.ReadsIdentity || q.Options.Tentative {
-		t.Errorf("a frame of release 5: %+v, %v", q, err)
-	}
-	if q, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:release4]), 0))).Request(); err != nil || q.ReadsIdentity {
-		t.Errorf("a frame of release 4: %+v, %v", q, err)
+	undated := len(whole) - 1 // without Sent
+	short := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:undated]), 0)))
+	if q, err := short.Request(); err != nil || q.Sent != 0 || q.IsLate(1<<40) {
+		t.Errorf("a frame without Sent: %+v, %v", q, err)
 	}
 	for n := 1; n < len(whole); n++ {
 		if _, err := NewReader(bytes.NewReader(whole[:n])).Request(); err != io.ErrUnexpectedEOF {
 			t.Errorf("a stream that ends after %d bytes: %v", n, err)
 		}
-		if n >= 4 && n != release4 && n != release5 && n != release7 {
+		if n >= 4 && n != undated {
 			if _, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:n]), 0))).Request(); !errors.Is(err, ErrMalformed) {
 				t.Errorf("a frame of %d bytes: %v", n, err)
 			}

@@ -24,7 +24,7 @@ const (
 	ProofHeader     = "Raftfleet-Proof"
 
 	// FleetHeader has the name that a caller expects the fleet to have. A node that knows this header says so with
-	// FleetCheckedHeader in every answer, also in that for ProofPath. Release 7 knows neither.
+	// FleetCheckedHeader in every answer, also in that for ProofPath.
 	FleetHeader        = "Raftfleet-Fleet"
 	FleetCheckedHeader = "Raftfleet-Fleet-Checked"
 )

@@ -3,7 +3,6 @@ package callstream
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
@@ -45,10 +44,10 @@ type Failure struct {
 	Retry bool
 	// Renew says that no attempt of a SessionCommand was or will be applied, and that it needs another session.
 	Renew bool
-	// Identity is that of an operation's error. It follows all other fields of an Answer, and is empty from a node of release 4.
+	// Identity is that of an operation's error. It follows all other fields of an Answer.
 	Identity errorid.ID
 	// Settled says that the Outcome also holds for the earlier attempts of a request with Proposed, because they share its
-	// ID. Release 7 does not send it.
+	// ID.
 	Settled bool
 }
 
@@ -103,10 +102,6 @@ func (f *Failure) Err() error {
 		if f.Causes&(1<<i) != 0 {
 			e.causes = append(e.causes, cause)
 		}
-	}
-	refusedByFleet := f.Outcome == group.NotProposed && f.Identity == ""
-	if refusedByFleet && strings.HasSuffix(f.Text, errortable.ErrEndedWithoutID.Error()) {
-		e.causes = append(e.causes, errortable.ErrEndedWithoutID) // release 7 has no bit for it
 	}
 	return e
 }

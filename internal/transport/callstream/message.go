@@ -20,7 +20,8 @@ const (
 	Path = "/v1/calls"
 	// ContentType is that of both streams.
 	ContentType = "application/vnd.raftfleet.calls"
-	// SentHeader is set by a client whose commands have Request.Sent.
+	// SentHeader says that the commands of a client have Request.Sent. Clients of release 7 and older lack it, and
+	// are refused.
 	SentHeader = "Raftfleet-Sent"
 
 	// MaxCalls is how many requests of one stream may be without an answer, not counting watches.
@@ -98,12 +99,10 @@ type Request struct {
 	Filter group.Filter
 	Limit  uint16
 
-	// ReadsIdentity says that the client knows Failure.Identity. Those of release 4 go by the text of an error; see Answer.SpellOut.
-	ReadsIdentity bool
 	// Overtime is how much longer than Timeout the client waits for a Query that a leader is working on. It sends Cancel when it gives up.
 	Overtime time.Duration
 	// Sent is the last Answer.Stamp that the client had got on the stream when it sent a Command. So a node compares its
-	// clock only with itself. It is 0 if the client or the node is of release 7 or older.
+	// clock only with itself. It is 0 in other requests.
 	Sent int64
 }
 
@@ -152,14 +151,11 @@ func (r *Request) fields(c *coder) {
 	c.text(&r.Filter.After)
 	c.flag(&r.Filter.Used)
 	number(c, &r.Limit)
-	if c.more() {
-		c.flag(&r.ReadsIdentity)
-		number(c, &r.Overtime)
-	}
-	if c.more() {
-		c.flag(&r.Options.Tentative)
-	}
-	if (c.reads && c.more()) || r.Sent != 0 { // other requests keep the bytes of release 7
+	readsIdentity := true // without it, a node of release 8 would add to the text of errors
+	c.flag(&readsIdentity)
+	number(c, &r.Overtime)
+	c.flag(&r.Options.Tentative)
+	if (c.reads && c.more()) || r.Sent != 0 {
 		number(c, &r.Sent)
 	}
 }
@@ -215,19 +211,15 @@ func (a *Answer) fields(c *coder) {
 		number(c, &a.Beat.Fleet)
 		c.flag(&a.Beat.Ready)
 	}
-	if a.Failure != nil && c.more() {
+	if a.Failure != nil {
 		c.text((*string)(&a.Failure.Identity))
 	}
-	if a.Beat != nil && c.more() {
+	if a.Beat != nil {
 		c.flag(&a.Beat.KeySlots)
-	}
-	if a.Beat != nil && c.more() {
 		c.text(&a.Beat.Zone)
-	}
-	if a.Beat != nil && c.more() {
 		number(c, &a.Beat.Nodes)
 	}
-	// Answers without the following fields keep the bytes of release 6.
+	// Most answers end here.
 	settled, stamped := a.Failure != nil && a.Failure.Settled, a.Stamp != 0
 	if (c.reads && c.more()) || a.Directory != nil || settled || stamped {
 		if present(c, &a.Directory) {
@@ -250,11 +242,11 @@ type Beat struct {
 	Node  ident.NodeID
 	Fleet ident.FleetID // 0 until it has joined one
 	Ready bool          // see fleet.Node.Ready
-	// KeySlots says that the fleet has feature.KeySlots. Release 5 does not send it.
+	// KeySlots says that the fleet has feature.KeySlots.
 	KeySlots bool
-	// Zone is empty until the node is activated. Release 5 does not send it.
+	// Zone is empty until the node is activated.
 	Zone string
-	// Nodes is a digest of the answer to ListNodes. It is 0 if the node has no answer. Release 6 does not send it.
+	// Nodes is a digest of the answer to ListNodes. It is 0 if the node has no answer.
 	Nodes uint64
 }
 

@@ -39,15 +39,6 @@ func (a *Answer) Judge(q *Request, c *attempts.Command) attempts.Step {
 	return step
 }
 
-// Doubt is Judge at the node. It protects the clients of releases up to 7, which take some answers for definite that
-// speak only of the last attempt.
-func (a *Answer) Doubt(q *Request) {
-	if q.Proposed {
-		c := attempts.Begin(attempts.Plan{Safeguard: q.Safeguard(), Resumes: true})
-		a.Judge(q, &c)
-	}
-}
-
 // event returns what an answer means, given what failure has returned.
 func (a *Answer) event(outcome typedef.Outcome, err error) attempts.Event {
 	f := a.Failure
@@ -77,28 +68,6 @@ func (a *Answer) leaveOpen(err error) {
 		Causes:  causesOf(err) &^ causesOf(errors.Join(group.ErrAborted, group.ErrNotFound)),
 		Outcome: group.Unknown,
 	}
-}
-
-// SpellOut adds the reason of a refusal to its text, if it is missing there and the client would otherwise take the refusal for an answer.
-func (a *Answer) SpellOut(q *Request) {
-	if q.ReadsIdentity {
-		return
-	}
-	outcome, err := a.failure(q.Options.Transaction)
-	ran, ok := errors.AsType[*group.MachineError](err)
-	if !ok {
-		return
-	}
-	reason := errortable.Reason(ran)
-	if reason == nil || strings.Contains(ran.Text, reason.Error()) {
-		return
-	}
-	text := reason.Error() + ": " + ran.Text // at the end, callers look for a registered error
-	if a.Failure != nil {
-		a.Failure.Text = text
-		return
-	}
-	a.Body = typedef.OutcomeFormat.Append(nil, outcome.ForCaller(text, ""))
 }
 
 // failure returns the error in an answer, or nil. If a step of a transaction has failed, it also returns the outcome.

@@ -10,9 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/transport/attempts"
 )
 
@@ -36,11 +34,15 @@ func TestARefusalIsUnknownWhileAnEarlierAttemptHasNoAnswer(t *testing.T) {
 		"results":         {Answer{Body: typedef.OutcomeFormat.Append(nil, typedef.Outcome{})}, false, false},
 	} {
 		q, a := Request{Verb: Command, Options: calloption.Options{Key: "k", Transaction: true}}, c.answer
-		if a.Doubt(&q); a.Failure != c.answer.Failure {
+		judge := func() {
+			command := attempts.Begin(attempts.Plan{Safeguard: q.Safeguard(), Resumes: q.Proposed})
+			a.Judge(&q, &command)
+		}
+		if judge(); a.Failure != c.answer.Failure {
 			t.Errorf("%s: the first attempt gets %+v", name, a.Failure)
 		}
 		q.Proposed = true
-		if a.Doubt(&q); (a.Failure != c.answer.Failure) != c.doubts {
+		if judge(); (a.Failure != c.answer.Failure) != c.doubts {
 			t.Errorf("%s: a later attempt gets %+v", name, a.Failure)
 		} else if c.doubts {
 			err := a.Failure.Err()
@@ -53,7 +55,6 @@ func TestARefusalIsUnknownWhileAnEarlierAttemptHasNoAnswer(t *testing.T) {
 }
 
 func TestOnlyASettledFailureResolvesTheDoubtOfAnID(t *testing.T) {
-	ended := "the group has ended: call its name again, without the command ID"
 	for name, c := range map[string]struct {
 		failure Failure
 		want    attempts.Step
@@ -61,7 +62,7 @@ func TestOnlyASettledFailureResolvesTheDoubtOfAnID(t *testing.T) {
 		"a refusal before the router": {Failure{Outcome: group.NotProposed}, attempts.Unknown},
 		"a wrong token":               {Failure{Outcome: group.Final}, attempts.Unknown},
 		"a stored rejection":          {Failure{Outcome: group.Final, Settled: true}, attempts.Answer},
-		"an end, from release 7":      {Failure{Outcome: group.NotProposed, Retry: true, Text: ended}, attempts.NotProposed},
+		"an end":                      {*Refusal(group.NotProposed, errortable.ErrEndedWithoutID), attempts.NotProposed},
 	} {
 		q := Request{Verb: Command, Proposed: true}
 		q.Options.CommandID.Session = 1
@@ -90,21 +91,6 @@ func TestEveryPublicErrorReachesAClientUnchanged(t *testing.T) {
 			if got, want := seen(outcome, arrived, row.Err), seen(outcome, row.Err, row.Err); got != want {
 				t.Errorf("%s, %v: %s behind a client, and %s on a node; append it to causes", row.Name, outcome, got, want)
 			}
-		}
-	}
-}
-
-func TestAClientOfRelease4FindsTheReasonOfARefusalInItsText(t *testing.T) {
-	behind := errortable.Errorf(group.ErrTooManyPending, "the consumers are behind")
-	_, err := protocol.DecodeResult(protocol.EncodeAnswer(nil, behind, feature.Release5))
-	for _, readsIdentity := range []bool{false, true} {
-		a := Answer{Failure: FailureOf(err)}
-		a.SpellOut(&Request{ReadsIdentity: readsIdentity})
-		if byText := errors.Is(&group.MachineError{Text: a.Failure.Text}, group.ErrTooManyPending); byText == readsIdentity {
-			t.Errorf("a client that reads identities (%t) gets %q", readsIdentity, a.Failure.Text)
-		}
-		if !errors.Is(a.Failure.Err(), group.ErrTooManyPending) {
-			t.Errorf("%v does not match its reason", a.Failure.Err())
 		}
 	}
 }

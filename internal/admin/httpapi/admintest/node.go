@@ -73,10 +73,8 @@ func New() *Node {
 	n := &Node{changed: make(chan struct{}), Fail: make(map[string]error)}
 	n.Fleet = view.Status{
 		FleetID: 0xf1ee7, Node: "a", Groups: 2, GroupsWithoutLeader: 1, GroupsAtRisk: 1, Members: 6, MovesInFlight: 1,
-		Catalog: view.Catalog{Leader: "a", Term: 3, Voters: []string{"a", "b", "c"}},
-		//lint:ignore SA1019 a real node fills it in
-		Catalogue: view.Catalog{Leader: "a", Term: 3, Voters: []string{"a", "b", "c"}},
-		Problems:  []view.Problem{{Kind: "no_leader", Thing: "stock", Reason: "no leader for 12s", Remedy: "see fleetctl group show stock"}},
+		Catalog:  view.Catalog{Leader: "a", Term: 3, Voters: []string{"a", "b", "c"}},
+		Problems: []view.Problem{{Kind: "no_leader", Thing: "stock", Reason: "no leader for 12s", Remedy: "see fleetctl group show stock"}},
 	}
 	for i, name := range []string{"a", "b", "c"} {
 		n.Fleet.Nodes = append(n.Fleet.Nodes, view.Node{

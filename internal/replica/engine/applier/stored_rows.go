@@ -29,8 +29,6 @@ type StoredRows struct {
 	Page   []tables.StoredRow
 	More   bool
 	State  []byte // see object.Object.Data; only of an object that has Tables
-	// Searched confirms that the leader has understood the Index and Key of the request. Only release 7 asks.
-	Searched bool `msgpack:",omitempty"`
 }
 
 // ReadRows answers a request from what the member has applied. It waits like Read.
@@ -53,10 +51,8 @@ func (r RowsRequest) read(name string, a *Applier, s *rsm.State) (out StoredRows
 		return out, a.RestoreError()
 	}
 	a.ExamineTables(s, math.MaxInt64)
-	searches := r.Index != "" || r.Key != ""
-	out.Searched = searches
 	if s.Ledger.Dormant() { // its history may not have taken its rows yet
-		return StoredRows{Index: s.Index, Searched: searches}, nil
+		return StoredRows{Index: s.Index}, nil
 	}
 	if out.Index, out.Tables = s.Index, s.Tables(); r.State && len(out.Tables) > 0 {
 		out.State = s.Object.Data()

@@ -17,7 +17,7 @@ import (
 
 func TestHazard291_NodesOfOldReleasesAreRefused(t *testing.T) {
 	t.Parallel()
-	for _, release := range []int{feature.Release3, feature.Release6} {
+	for _, release := range []int{feature.Release3, feature.Release7} {
 		t.Run(fmt.Sprint("release ", release), func(t *testing.T) { testRefusal(t, release) })
 	}
 }
@@ -29,7 +29,7 @@ func testRefusal(t *testing.T, release int) {
 		// One node is upgraded by mistake, and goes back.
 		f.Start(2, current)
 		if err := f.Activate(2); err == nil || !strings.Contains(err.Error(), runsOld) ||
-			!strings.Contains(err.Error(), "release 7 first") {
+			!strings.Contains(err.Error(), "release 8 first") {
 			t.Fatalf("Activate among old nodes: %v", err)
 		}
 		if !f.Reports(2, "releases_differ", "n0", runsOld) {
@@ -75,15 +75,15 @@ func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := newOldFleet(t, 3, feature.Release6)
+		f := newOldFleet(t, 3, feature.Release7)
 		f.Upgrade(1, 2)
 		f.Start(3, current)
 		noErrors(t, f.Activate(3))
-		if !f.Reports(3, "releases_differ", "n0", "runs release 6") {
+		if !f.Reports(3, "releases_differ", "n0", "runs release 7") {
 			t.Error("the new node does not report the old one")
 		}
 		if d, err := f.Nodes[3].NodeDetail(f.Ctx, "n0"); err != nil || d.Alive ||
-			!strings.Contains(d.Reason, "runs release 6") {
+			!strings.Contains(d.Reason, "runs release 7") {
 			t.Errorf("the new node describes the old one as %+v, %v", d.Node, err)
 		}
 		time.Sleep(70 * time.Second)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"reflect"
 	"testing"
-	"time"
 
 	. "github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/jsonschema"
@@ -89,30 +88,4 @@ func TestACommandIDIsReadInTheFormsOfBothReleases(t *testing.T) {
 	if err := json.Unmarshal([]byte(`{"Session":1,"Sequence":2,"N":3}`), &embeds); err == nil && embeds.N != 3 {
 		t.Error("a struct that embeds an id lost its own field silently")
 	}
-}
-
-func TestNamesOfRelease1(t *testing.T) {
-	d := Define("t", func() *int { return new(int) })
-	name := func(c *CommandOp[int, int, int], q *QueryOp[int, int, int]) string { return c.Name() + " " + q.Name() }
-	same := func(_ *int, n int) (int, error) { return n, nil }
-	if got := name(Command(d, "add", same), Query(d, "get", same)); got != "add get" {
-		t.Errorf("the operations are %q", got)
-	}
-	id := CommandID{1, 2}
-	o := ResolveOptions([]CallOption{Local(), nil, Stale(time.Second), WithCommandID(id)})
-	if o != (CallOptions{ReadStale, time.Second, id}) || o.Read.String() != "stale" {
-		t.Errorf("the options are %+v", o)
-	}
-	if CheckName("orders") != nil || CheckName(" orders") == nil {
-		t.Error("CheckName is wrong about spaces")
-	}
-	if d.GroupHooks() != nil {
-		t.Error("a new type has hooks")
-	}
-	defer func() {
-		if recover() == nil {
-			t.Error("hooks that come too late for a node were accepted")
-		}
-	}()
-	d.Hooks(Hooks{})
 }

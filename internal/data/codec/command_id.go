@@ -5,7 +5,7 @@ import (
 	"runtime"
 )
 
-// textIsOfCommandID reports whether the text methods of t are the deprecated ones of group.CommandID: t is that type, or
+// textIsOfCommandID reports whether the text methods of t are those of group.CommandID: t is that type, or
 // embeds it and declares none itself. Release 2 had no such methods and stored these types as structs, so they stay structs.
 func textIsOfCommandID(t reflect.Type) bool {
 	if t.PkgPath() == "github.com/raftfleet/raftfleet/group" && t.Name() == "CommandID" {
