@@ -17,11 +17,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-// A BackgroundBuild chooses the types of a process that measures background work. The zero value has none of them.
+// A BackgroundBuild chooses types that do background work, which a process then has instead of the usual ones.
+// The zero value has none of them.
 type BackgroundBuild struct {
 	Work     bool // those of the command effects
 	Journals bool // those of the command backfill
 	Exports  bool // likewise, with the consumer
+	Users    bool // that of the command users
 
 	Continuous ContinuousBuild // that of the command continuous
 }
@@ -30,6 +32,8 @@ func (b BackgroundBuild) types() []group.Type {
 	switch {
 	case b.Continuous.Dir != "":
 		return []group.Type{subscribersType, archivesType}
+	case b.Users:
+		return []group.Type{usersType}
 	case b.Work:
 		return []group.Type{jobsType, feedsType}
 	case b.Exports:

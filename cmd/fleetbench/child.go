@@ -112,23 +112,32 @@ type OpenArgs struct {
 
 // Memory limits a process. 0 means the default.
 type Memory struct {
-	ProcessMB int64 `json:"memory_mb"`
-	MembersMB int64 `json:"member_memory_mb"`
+	ProcessMB   int64 `json:"memory_mb"`
+	MemberBytes int64 `json:"-"` // the node's MemberMemory; by default a quarter of ProcessMB
+	WatchPeak   bool  `json:"-"` // also without ProcessMB
 }
 
 // limitMemory sets the process up as a node does in a container, and watches its peak.
 func (c *child) limitMemory(m Memory) (members int64) {
-	if m.ProcessMB == 0 {
-		return m.MembersMB << 20
+	if m.ProcessMB != 0 {
+		debug.SetMemoryLimit(m.ProcessMB << 20 / 10 * 9)
 	}
-	debug.SetMemoryLimit(m.ProcessMB << 20 / 10 * 9)
-	go func() {
-		for sleep(c.ctx, 50*time.Millisecond) == nil {
-			all, files := residentBytes()
-			c.peak.Store(max(c.peak.Load(), all-files))
-		}
-	}()
-	return cmp.Or(m.MembersMB<<20, m.ProcessMB<<20/4)
+	if m.ProcessMB != 0 || m.WatchPeak {
+		go func() {
+			for sleep(c.ctx, 50*time.Millisecond) == nil {
+				all, files := residentBytes()
+				c.peak.Store(max(c.peak.Load(), all-files))
+			}
+		}()
+	}
+	return cmp.Or(m.MemberBytes, m.ProcessMB<<20/4)
+}
+
+// Peak returns what the process has used.
+func (c *child) Peak(collect bool, used *Usage) error {
+	*used = usageNow(collect)
+	used.Peak = c.peak.Load()
+	return nil
 }
 
 // Open makes the process an active node and returns its gossip address.

@@ -127,12 +127,6 @@ func TestRestarts(t *testing.T) {
 	positive(t, r, "led", "calls", "longest_ms")
 }
 
-func TestCold(t *testing.T) {
-	integration.OnlyMore(t)
-	r := bench(t, "cold", "--groups", "30", "--active", "6", "--clients", "2", "--baseline=false", "--warmup", "100ms", "--duration", "300ms")
-	positive(t, r, "begun_per_s", "ops_per_s", "restart_s", "gap_max_s", "recover_s")
-}
-
 func TestDeadlineEndsEverything(t *testing.T) {
 	t.Parallel()
 	integration.Only(t)
@@ -155,6 +149,7 @@ func TestArguments(t *testing.T) {
 		{"write", "--clients", "0"}, {"write", "--payload", "-1"}, {"write", "--target", "all"}, {"write", "--via", "http"}, {"write", "--duration", "0"},
 		{"read", "--groups", "0"}, {"idle", "--for", "0"}, {"timers", "--timers", "0"}, {"watch", "--watchers", "0"},
 		{"start", "--processes", "2"}, {"failover", "--processes", "1"}, {"write", "extra"},
+		{"users", "--users", "1"}, {"users", "--loads", "signup"}, {"users", "--postgres", "--clients", "97"},
 	} {
 		root := newRoot()
 		root.SetOut(new(bytes.Buffer))

@@ -8,7 +8,7 @@
 //	fleetbench zones      a large fleet in three zones: packets at rest, and the loss of a node or a zone
 //	fleetbench idle       what groups cost that have nothing to do
 //	fleetbench wake       what groups cost that are on disk only, and how long a call of one takes
-//	fleetbench cold       more objects with timers than fit into memory: commands, peak memory, restarts and a kill
+//	fleetbench users      one small object for each user: ten loads, memory and a killed node, beside PostgreSQL
 //	fleetbench start      how fast groups are added, and how soon a restarted node serves
 //	fleetbench create     groups created a second by their first command, and how long that command takes
 //	fleetbench timers     timers that fire a second, and how late
@@ -73,7 +73,8 @@ func newRoot() *cobra.Command {
 		newLoadCommand("write", "Measure commands"),
 		newLoadCommand("read", "Measure linearizable queries"),
 		newNodesCommand(), newZonesCommand(),
-		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
+		newScaleCommand(), newIdleCommand(), newWakeCommand(),
+		newUsersCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
 		newCompareCommand(), newSQLCommand(), newIndexesCommand(), newRestartsCommand(), newCatalogCommand(),
 		newExposureCommand(), newEffectsCommand(), newBackfillCommand(), newContinuousCommand(),

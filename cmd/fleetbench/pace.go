@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -29,8 +28,7 @@ type paced struct {
 type PaceArgs struct {
 	First, Step, Groups int
 	Every               time.Duration
-	Clients             int  // more clients, which call random groups below Groups without a pause
-	Load                load // what a call is; the zero value is an empty command
+	Clients             int // more clients, which call random groups below Groups without a pause
 }
 
 // Pace begins to call groups. That goes on until the process ends.
@@ -40,23 +38,23 @@ func (c *child) Pace(a PaceArgs, _ *bool) error {
 	for i := a.First; i < a.Groups; i += a.Step {
 		g := &paced{name: groupName(i)}
 		c.pacer.groups = append(c.pacer.groups, g)
-		go c.pace(g, a.Load.caller(c.node, nil, ""), now.Add(a.Every*time.Duration(i)/time.Duration(a.Groups)), a.Every)
+		go c.pace(g, now.Add(a.Every*time.Duration(i)/time.Duration(a.Groups)), a.Every)
 	}
 	for range a.Clients {
 		go func() {
-			for call := a.Load.caller(c.node, nil, ""); c.ctx.Err() == nil; {
-				c.callUntilDone(call, groupName(rand.IntN(a.Groups)), time.Now())
+			for c.ctx.Err() == nil {
+				c.callUntilDone(groupName(rand.IntN(a.Groups)), time.Now())
 			}
 		}()
 	}
 	return nil
 }
 
-// callUntilDone repeats a call until it succeeds or the process ends. It returns the time since the call was due.
-func (c *child) callUntilDone(call func(context.Context, string) error, name string, due time.Time) time.Duration {
+// callUntilDone repeats an empty command until it succeeds or the process ends. It returns the time since it was due.
+func (c *child) callUntilDone(name string, due time.Time) time.Duration {
 	p := &c.pacer
 	for {
-		err := call(c.ctx, name)
+		_, err := c.node.Command(c.ctx, name, nil)
 		if err == nil {
 			break
 		}
@@ -71,12 +69,12 @@ func (c *child) callUntilDone(call func(context.Context, string) error, name str
 	return took
 }
 
-func (c *child) pace(g *paced, call func(context.Context, string) error, due time.Time, every time.Duration) {
+func (c *child) pace(g *paced, due time.Time, every time.Duration) {
 	for sleep(c.ctx, time.Until(due)) == nil {
 		g.mu.Lock()
 		g.due = due
 		g.mu.Unlock()
-		took := c.callUntilDone(call, g.name, due)
+		took := c.callUntilDone(g.name, due)
 		g.mu.Lock()
 		g.due, g.gap = time.Time{}, max(g.gap, took)
 		g.mu.Unlock()

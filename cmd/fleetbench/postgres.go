@@ -77,6 +77,19 @@ func newPostgresCommand() *cobra.Command {
 
 var pgbenchRate = regexp.MustCompile(`tps = ([\d.]+)`)
 
+// bench runs pgbench with prepared statements, and returns its transactions per second.
+func (pg *postgres) bench(ctx context.Context, clients int, args ...string) (rate float64, err error) {
+	common := []string{"-n", "-M", "prepared", "-c", strconv.Itoa(clients), "-j", "2"}
+	out, err := pg.run(ctx, "pgbench", append(common, args...)...)
+	if err != nil {
+		return 0, err
+	}
+	if _, err := fmt.Sscanf(pgbenchRate.FindString(out), "tps = %f", &rate); err != nil {
+		return 0, fmt.Errorf("pgbench has printed no rate: %s", out)
+	}
+	return rate, nil
+}
+
 func (r *postgresResult) measure(ctx context.Context, programs, dir string, seconds int, counts []int, progress io.Writer) error {
 	pg, err := newPostgres(programs, dir)
 	if err != nil {
@@ -102,13 +115,9 @@ func (r *postgresResult) measure(ctx context.Context, programs, dir string, seco
 			return err
 		}
 		for round, clients := range slices.Concat(counts[:1], counts) { // the first one warms up
-			out, err := pg.run(ctx, "pgbench", "-n", "-M", "prepared", "-f", "load.sql", "-c", strconv.Itoa(clients), "-j", "2", "-T", strconv.Itoa(seconds))
+			rate, err := pg.bench(ctx, clients, "-f", "load.sql", "-T", strconv.Itoa(seconds))
 			if err != nil {
 				return err
-			}
-			var rate float64
-			if _, err := fmt.Sscanf(pgbenchRate.FindString(out), "tps = %f", &rate); err != nil {
-				return fmt.Errorf("pgbench has printed no rate: %s", out)
 			}
 			if fmt.Fprintf(progress, "%s, %d clients: %.0f a second\n", l.name, clients, rate); round > 0 {
 				r.OpsPerS[l.name] = max(r.OpsPerS[l.name], rate)

@@ -142,8 +142,18 @@ func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Calle
 	return c.driveFromHere(ctx, &d, m)
 }
 
-// driveFromHere runs the callers in this process, and measures what they and the nodes use.
+// driveFromHere is measureFromHere for loads in which no call may fail.
 func (c *children) driveFromHere(ctx context.Context, d *drive, m Measured) (rowsRate, error) {
+	rate, own, err := c.measureFromHere(ctx, d, m)
+	if err == nil && own.Errors > 0 {
+		return rowsRate{}, fmt.Errorf("%d calls have failed: %s", own.Errors, own.FirstError)
+	}
+	return rate, err
+}
+
+// measureFromHere runs the callers in this process, and measures what they and the nodes use. It also returns the
+// report of the callers.
+func (c *children) measureFromHere(ctx context.Context, d *drive, m Measured) (rowsRate, Report, error) {
 	var callers, meters sync.WaitGroup
 	d.start(&callers)
 	var own Report
@@ -153,19 +163,23 @@ func (c *children) driveFromHere(ctx context.Context, d *drive, m Measured) (row
 	meters.Wait()
 	d.stop.Store(true)
 	if err = errors.Join(err, ended); err != nil {
-		return rowsRate{}, err
+		return rowsRate{}, own, err
 	}
-	if callers.Wait(); own.Errors > 0 {
-		return rowsRate{}, fmt.Errorf("%d calls have failed: %s", own.Errors, own.FirstError)
-	}
+	callers.Wait()
+	return rateOf(d.load.Clients, own, nodes), own, nil
+}
+
+// rateOf combines the report of the callers with those of the nodes.
+func rateOf(clients int, own Report, nodes []Report) rowsRate {
 	var all histogram
 	all.addSparse(own.Latencies)
-	rate := rowsRate{OpsPerS: float64(all.total()) / own.Seconds, Clients: d.load.Clients, P50: all.quantile(.5), P99: all.quantile(.99)}
+	rate := rowsRate{OpsPerS: float64(all.total()) / own.Seconds, Clients: clients}
+	rate.P50, rate.P99 = all.quantile(.5), all.quantile(.99)
 	for _, r := range nodes {
 		own.CPUSeconds, rate.RSS = own.CPUSeconds+r.CPUSeconds, rate.RSS+r.Usage.RSS>>20
 	}
 	rate.CPU = own.CPUSeconds * 1e6 / float64(max(all.total(), 1))
-	return rate, nil
+	return rate
 }
 
 // MeasureUse measures what the process uses while others call it.

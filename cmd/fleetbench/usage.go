@@ -17,7 +17,7 @@ type Usage struct {
 	RSS int64 // resident bytes, 0 if the system does not report them
 	// Mapped is the part of RSS that is files, such as the store's.
 	Mapped int64
-	Peak   int64 // the most of RSS less Mapped so far, if the memory is limited
+	Peak   int64 // the most of RSS less Mapped so far, if the memory is limited or watched
 	Heap   int64 // live bytes after a garbage collection, if one was requested
 }
 
