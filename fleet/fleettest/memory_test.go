@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -29,7 +31,8 @@ type crampedUser struct {
 type cramped struct {
 	t *testing.T
 	*fleettest.Fleet
-	carts *notebook
+	metrics *prometheus.Registry
+	carts   *notebook
 
 	// These take a size in bytes. fill keeps that much in the state, and order in an effect. remind orders a minute later.
 	note, fill, order, remind, send *group.Operation[crampedUser, int, group.None]
@@ -93,9 +96,10 @@ func (c *cramped) declare(exports bool) []group.Type {
 
 func whenCramped(t *testing.T, test func(*testing.T, *cramped)) {
 	fleettest.Synctest(t, func(t *testing.T) {
-		c := &cramped{t: t, carts: newNotebook(10)}
+		c := &cramped{t: t, metrics: prometheus.NewRegistry(), carts: newNotebook(10)}
 		c.Fleet = fleettest.StartWith(t, fleet.Config{
-			Types: c.declare(false), MemberMemory: 1 << 20, CallTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
+			Registerer: c.metrics,
+			Types:      c.declare(false), MemberMemory: 1 << 20, CallTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
 		})
 		test(t, c)
 	})
@@ -141,6 +145,18 @@ func (c *cramped) expectRoomForOthers(cause string) {
 	}) {
 		c.t.Errorf("no problem names %s: %+v", cause, status.Problems)
 	}
+}
+
+func (c *cramped) memoryUsed() int {
+	families, err := c.metrics.Gather()
+	c.must("metrics", err)
+	for _, family := range families {
+		if family.GetName() == "raftfleet_member_memory_bytes" {
+			return int(family.Metric[0].GetGauge().GetValue())
+		}
+	}
+	c.t.Fatal("the metric is missing")
+	return 0
 }
 
 func (c *cramped) pending() int {
@@ -239,6 +255,25 @@ func TestTimersWaitWhileTheirEffectsPileUp(t *testing.T) {
 		}
 		if time.Sleep(2 * time.Minute); c.pending() == 0 || c.pending() == users {
 			t.Errorf("%d of %d timers have fired", c.pending(), users)
+		}
+		c.expectMails(users)
+	})
+}
+
+func TestObjectsAreLoadedAheadOfTheirTimersOnlyWhileThereIsRoom(t *testing.T) {
+	whenCramped(t, func(t *testing.T, c *cramped) {
+		const users = 100
+		for user := range users {
+			c.must("fill", c.call(c.fill, user, bulk/4))
+		}
+		began := time.Now()
+		for user := range users { // all timers are due within the two seconds by which objects are loaded early
+			c.must("remind", c.call(c.remind, user, 10))
+			time.Sleep(15 * time.Millisecond)
+		}
+		time.Sleep(time.Minute - 100*time.Millisecond - time.Since(began))
+		if used := c.memoryUsed(); used > users*bulk/2 {
+			t.Errorf("the objects wait for their timers in %d MiB", used>>20)
 		}
 		c.expectMails(users)
 	})

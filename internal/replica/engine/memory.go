@@ -21,7 +21,8 @@ func (l *eventLoop) weigh(m *member) {
 		if log > durable.LongSnapshot && a.IsObject() { // that of tables is long, and mostly on disk
 			log = int64(m.core.LogBytes())
 		}
-		bytes = residency.MemberOverhead + state + log + residency.TimerOverhead*a.TimerCount() + a.Ledger().Bytes
+		bytes = residency.MemberOverhead + state + log + residency.TimerOverhead*a.TimerCount()
+		bytes += max(0, a.Ledger().Bytes-3<<10) // it is rounded up to 4 KiB, and most ledgers have only a few records
 		bytes += a.Leadership.Effects().Bytes()
 		if t := a.TimerTrouble(); t != nil {
 			bytes += residency.TimerOverhead * int64(t.Failed.Timers)

@@ -75,6 +75,13 @@ func (h *loader) loadedForBackup(ctx context.Context, g ident.GroupID) (*member,
 	return h.loadedFor(ctx, g, residency.Waiter{Folds: true})
 }
 
+// delaysAppointment reports whether an unloaded member with a due time must stay on disk for now. Its timers may start
+// more effects. Besides, a member that is loaded ahead of its time cannot leave until then, so that is done only while
+// there is room.
+func (h *loader) delaysAppointment(u *residency.Unloaded) bool {
+	return h.memory.RefusesPossibleWork(u.Common.Type) || (h.memory.IsFullOfCalled() && u.Due > h.clock.Now().UnixNano())
+}
+
 // checkWatch returns an error if a new watcher would keep one group too many in memory.
 func (m *member) checkWatch() error {
 	if m.host.memory.RefusesWatches(m.spec.Type) && m.causeToStay() == residency.Called {

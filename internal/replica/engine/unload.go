@@ -224,7 +224,7 @@ func (h *loader) keepAppointments() {
 	full := h.wal.Full() // timers need entries of the log. So only leaders are loaded then, for stepBack
 	turn := func(g ident.GroupID, u *residency.Unloaded) int {
 		switch leader, t := h.directory.infoOf(g, u).Leader, h.health.tally(u); {
-		case h.memory.RefusesPossibleWork(u.Common.Type): // its timers may start more effects
+		case h.delaysAppointment(u):
 			return -1
 		case leader != 0 && u.Tail > 0 && !full: // its entries may have moved the due time
 			return 0

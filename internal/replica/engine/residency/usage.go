@@ -54,6 +54,7 @@ func (c Census) Add(s Share) {
 // usage is the sum of the newest censuses. It never changes.
 type usage struct {
 	shares  Census
+	called  int64 // bytes of the members that are Called
 	waiting int64 // bytes of the members whose cause Waits
 	rows    int64 // bytes of the rows of members that are Outgrown or Kept
 }
@@ -74,9 +75,12 @@ func (b *Memory) Report(loop int, c Census) {
 	for _, census := range b.censuses {
 		for _, s := range census {
 			sum.shares.Add(s)
-			if s.Cause.Waits() {
+			switch {
+			case s.Cause == Called:
+				sum.called += s.Bytes
+			case s.Cause.Waits():
 				sum.waiting += s.Bytes
-			} else if s.Cause != Called {
+			default:
 				sum.rows += s.Rows
 			}
 		}
@@ -90,6 +94,9 @@ func (b *Memory) Shares() []Share {
 		return cmp.Or(cmp.Compare(y.Bytes, x.Bytes), cmp.Compare(x.Type, y.Type), cmp.Compare(x.Cause, y.Cause))
 	})
 }
+
+// IsFullOfCalled reports whether the members that are in use exceed the bound all by themselves.
+func (b *Memory) IsFullOfCalled() bool { return b.beyond(b.usage().called, 0) }
 
 // RowsDoNotFit reports whether rows that no unloading can free are a quarter beyond the bound all by themselves.
 func (b *Memory) RowsDoNotFit() bool {
