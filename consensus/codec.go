@@ -15,6 +15,7 @@ import (
 //	             [uvarint   term]
 //	             uvarint    length of the data, and the data
 //	Snapshot Index, Term, ConfigIndex   uvarints, then a configuration
+//	Note     uvarint length, and the bytes
 //
 // The indexes of entries are not encoded, since they follow Index without a gap.
 const (
@@ -30,6 +31,7 @@ const (
 	hasReject
 	hasEntries
 	hasSnapshot
+	hasNote
 
 	allFields = 1<<iota - 1
 )
@@ -64,6 +66,9 @@ func AppendMessage(dst []byte, m *Message) []byte {
 	if m.Snapshot != nil {
 		fields |= hasSnapshot
 	}
+	if len(m.Note) > 0 {
+		fields |= hasNote
+	}
 	dst = append(dst, byte(m.Kind))
 	dst = binary.AppendUvarint(dst, fields)
 	for _, v := range scalars {
@@ -93,11 +98,14 @@ func AppendMessage(dst []byte, m *Message) []byte {
 		dst = binary.AppendUvarint(dst, s.ConfigIndex)
 		dst = s.Config.AppendBinary(dst)
 	}
+	if len(m.Note) > 0 {
+		dst = append(binary.AppendUvarint(dst, uint64(len(m.Note))), m.Note...)
+	}
 	return dst
 }
 
-// DecodeMessage decodes what AppendMessage encoded. The data of the entries refers to b, which must not change
-// afterwards.
+// DecodeMessage decodes what AppendMessage encoded. The note and the data of the entries refer to b, which must not
+// change afterwards.
 func DecodeMessage(b []byte) (Message, error) {
 	var m Message
 	err := m.Decode(b)
@@ -130,6 +138,9 @@ func (m *Message) Decode(b []byte) error {
 		s := &SnapshotMeta{Index: r.uvarint(), Term: r.uvarint(), ConfigIndex: r.uvarint()}
 		s.Config = r.configuration()
 		m.Snapshot = s
+	}
+	if fields&hasNote != 0 {
+		m.Note = r.bytes(r.uvarint())
 	}
 	if r.failed || len(r.b) != 0 {
 		kind := m.Kind

@@ -14,6 +14,7 @@
 //   - Create it with [New], from a [Config], a [Storage] and its [Start].
 //   - Feed it time with [Core.Tick], messages with [Core.Step], and commands with [Core.Propose].
 //   - Carry out each [Output], as the next section describes.
+//   - Keep a follower that is seldom used as a [Record], which needs no Core for its ordinary work.
 //   - Encode messages for the network with [AppendMessage] and [DecodeMessage].
 //
 // # Duties of the caller

@@ -139,8 +139,11 @@ func (c *Core) protectsLeaderFrom(candidate MemberID) bool {
 
 // upToDate reports whether a log that ends at (index, term) is at least as up-to-date as this one (paper 5.4.1).
 func (c *Core) upToDate(index, term uint64) bool {
-	own := c.log.lastTerm()
-	return term > own || term == own && index >= c.log.last
+	return atLeastAsNew(index, term, c.log.last, c.log.lastTerm())
+}
+
+func atLeastAsNew(index, term, otherIndex, otherTerm uint64) bool {
+	return term > otherTerm || term == otherTerm && index >= otherIndex
 }
 
 // noteNeeded lets a learner campaign if it blocks the election of a voter.

@@ -172,6 +172,17 @@ func (c *Core) TellCommit() {
 	c.mustSendCommits = c.mustSendCommits || untold
 }
 
+// RepeatCommit makes a leader tell its followers of the commit index now, even if it has told them before.
+func (c *Core) RepeatCommit() {
+	if c.role != Leader || c.asleep {
+		return
+	}
+	for i := range c.peers {
+		c.peers[i].commitSent = 0
+	}
+	c.mustSendCommits = true
+}
+
 // SleepAlone puts a quiet member to sleep without asking the others, and reports whether it could: it must have applied its whole log. It frees
 // memory, and lets Rest and ForgetLeader follow. A quiet member knows all that it would learn if the group fell asleep together.
 func (c *Core) SleepAlone() bool {

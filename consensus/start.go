@@ -103,7 +103,7 @@ func (c *Core) scan(start Start) error {
 	if l.storage == nil {
 		return fmt.Errorf("%w: a log up to %d and no storage to read it", ErrInvalidStart, start.LastIndex)
 	}
-	if c.contradictsSnapshot() {
+	if start.Rested.Leader == 0 && c.contradictsSnapshot() {
 		c.discardLog()
 		return nil
 	}

@@ -61,21 +61,24 @@ func (c *Core) maxTerm() uint64 {
 }
 
 // check refuses messages that no correct member sends.
-func (c *Core) check(m *Message) error {
+func (c *Core) check(m *Message) error { return checkMessage(m, c.cfg.ID, c.state.Term, c.maxTerm()) }
+
+// checkMessage is check for a member in a present term, which accepts terms up to maxTerm.
+func checkMessage(m *Message, id MemberID, present, maxTerm uint64) error {
 	bad := func(what string) error {
 		return fmt.Errorf("%w: %v: %s", ErrInvalidMessage, *m, what)
 	}
 	switch {
 	case m.Kind == 0 || m.Kind > lastMessageKind:
 		return bad("unknown kind")
-	case m.To != c.cfg.ID:
-		return bad(fmt.Sprintf("this is member %v", c.cfg.ID))
-	case m.From == 0 || m.From == c.cfg.ID:
+	case m.To != id:
+		return bad(fmt.Sprintf("this is member %v", id))
+	case m.From == 0 || m.From == id:
 		return bad("sent by nobody else")
 	case m.Term == 0:
 		return bad("without a term")
-	case m.Term > c.maxTerm():
-		return bad(fmt.Sprintf("this member is in term %d, and no group holds so many elections", c.state.Term))
+	case m.Term > maxTerm:
+		return bad(fmt.Sprintf("this member is in term %d, and no group holds so many elections", present))
 	case max(m.LogTerm, m.HintTerm) > m.Term:
 		return bad("it knows an entry of a later term than its own")
 	case max(m.Index, m.Commit, m.HintIndex, m.Context) > maxNumber:

@@ -29,8 +29,9 @@ const (
 	Release6 = 6
 	Release7 = 7
 	Release8 = 8
+	Release9 = 9
 	// Newest is the newest version that this program knows.
-	Newest = Release8
+	Newest = Release9
 )
 
 // Accepts reports whether this program runs beside a node whose program knows versions up to known. That is true from the previous
@@ -106,7 +107,6 @@ const (
 	TimedGroupIDs    Feature = Release5 // a restored fleet takes its group IDs from the clock
 	Edits            Feature = Release5 // the edits and imports of operators
 	History          Feature = Release5 // the history of objects, and the commit times of transactions
-	Tails            Feature = Release5 // unloaded followers append entries without being loaded
 	QuietLeases      Feature = Release5 // a group with leases can be quiet
 )
 
@@ -184,4 +184,10 @@ const (
 	BulkRestores Feature = Release8
 	// The position after a consumer's last batch waits for the next entry. Older members would stay loaded until then.
 	WaitingPositions Feature = Release8
+)
+
+// The features of release 9.
+const (
+	// The leader of an object tells its followers when the group next needs a leader, and all of them log that time.
+	Outlooks Feature = Release9
 )

@@ -50,7 +50,8 @@ func (ctl *Backups) finishCommits(ctx context.Context, selected view.Selection) 
 func (ctl *Backups) serveCommits(ctx context.Context, selected view.Selection) (left []string) {
 	ctx, cancel := ctl.Exec.WithTimeout(ctx, commitsTimeout)
 	defer cancel()
-	open := slices.DeleteFunc(ctl.findCommits(), func(o coordinator.OpenCommit) bool { return !selected.Has(o.Name, "") })
+	open := ctl.findCommits(ctx)
+	open = slices.DeleteFunc(open, func(o coordinator.OpenCommit) bool { return !selected.Has(o.Name, "") })
 	left = make([]string, len(open))
 	_ = ctl.Exec.Each(len(open), commitsAtOnce, func(i int) error {
 		for open[i].Finish(ctx, ctl.courier.Poster) != nil {
@@ -64,12 +65,12 @@ func (ctl *Backups) serveCommits(ctx context.Context, selected view.Selection) (
 	return slices.DeleteFunc(left, func(name string) bool { return name == "" })
 }
 
-// findCommits looks at the members in memory. One with a lock or a decision is not unloaded.
-func (ctl *Backups) findCommits() (open []coordinator.OpenCommit) {
+// findCommits looks at the members that may have a lock or a decision.
+func (ctl *Backups) findCommits(ctx context.Context) (open []coordinator.OpenCommit) {
 	groups := ctl.Directory.MayHaveCommits()
 	var mu sync.Mutex
 	_ = ctl.Exec.Each(len(groups), commitsAtOnce, func(i int) error { // for a busy member, the other members and the other side remain
-		return ctl.Calls.ReadAnyLedger(groups[i], func(s *rsm.State) {
+		return ctl.Calls.ReadAnyLedger(ctx, groups[i], func(s *rsm.State) {
 			some := ctl.courier.OpenCommits(groups[i], s)
 			mu.Lock()
 			defer mu.Unlock()

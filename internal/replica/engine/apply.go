@@ -8,7 +8,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
@@ -90,19 +89,14 @@ func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err, cause error) err
 	return err
 }
 
-func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, offer applier.Deferrer) {
+func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark) {
 	m, info := (*member)(e), atomics.Load(&e.info)
 	asleep := info.Asleep && !info.AwaitsTurn && !m.recallsBehind() // else the next start must look whether all members have everything
 	asleep = asleep && m.host.ctx.Err() == nil                      // a member that is in memory at Close is loaded by the next start, as without this snapshot
 	if asleep && m.applier.UnloadAfter() > 0 && !m.applier.Leadership.HasEffects() {
 		mark = m.applier.MarkAt(index)
 	}
-	if !m.stay.early.Load() || mark.Trouble != nil { // that mark needs a write of its own, after the snapshot
-		return mark, nil
-	}
-	return mark, func(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool {
-		return s.Size <= residency.MaxDeferredBytes && m.loop.call(func() { then(m.stay.leaveBefore(m, s, meta, voted)) })
-	}
+	return mark
 }
 
 // leadingChanged calls the hooks and starts or stops the effects when this member starts or stops leading, in order with the
@@ -148,9 +142,9 @@ func (h *Calls) HasFinished(ctx context.Context, g ident.GroupID) (finished bool
 // HasEffects reports whether effects of a group are pending, as far as this node's member has applied the log. If a command is
 // being applied, it waits a moment for its end, and then returns true.
 func (h *Calls) HasEffects(g ident.GroupID) bool {
-	m := h.member(g)
+	m, u := h.find(g)
 	if m == nil {
-		return false
+		return u != nil && u.Work != residency.NoWork
 	}
 	has := true
 	_ = m.applier.Read(func(*rsm.State) error { has = m.applier.Leadership.HasEffects(); return nil })

@@ -142,6 +142,9 @@ func TestHazard119_ALoadThatIsRefusedForgetsNoMemberThatIsBehind(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	leader, lost, _, last := c.useWithoutANode(drowsy(), c.stop)
 	h := c.host(leader)
+	if _, begins, _ := h.members.Await(g1, residency.Waiter{}, func(residency.Found) error { return nil }); !begins {
+		t.Fatal("the leader is no record")
+	}
 	_, resume := h.members.LoadStuck(g1, new(residency.Load), watchdog.Call{})
 	c.start(lost)
 	c.eventually("the node is back", func() bool { return !h.Health.gone(uint64(lost)) })

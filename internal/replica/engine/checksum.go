@@ -22,15 +22,6 @@ func (cs *checksums) beginAudit(m *member) {
 	}
 }
 
-// resumeAudit is called when a member has been loaded again. A check would load all followers of an object, so only about one load in eight is followed by one.
-func (cs *checksums) resumeAudit(m *member) {
-	const spread = 0x9e3779b97f4a7c15 // so that no regular number of entries always misses its turn
-	followersStayUnloaded := m.applier.IsObject() && feature.Tails.In(m.applier.Rules())
-	if cs.audit != nil && followersStayUnloaded && m.core.LastIndex()*spread>>61 != 0 {
-		cs.audit.Postpone()
-	}
-}
-
 // wantsChecksum reports whether it is time to compare the members. idle says that the group has been idle for audit.IdleTime.
 func (cs *checksums) wantsChecksum(m *member, idle bool) bool {
 	u, a := cs.audit, &m.applier

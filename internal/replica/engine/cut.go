@@ -58,11 +58,16 @@ func (u *upkeep) leaveCut(m *member) bool {
 	return true
 }
 
-// MayHaveCommits returns, in order, the groups whose members in memory may have a lock or a decision. Only those that
-// sleep are sure to have published what they have applied.
+// MayHaveCommits returns, in order, the groups whose members may have a lock or a decision. Only those that sleep are
+// sure to have published what they have applied.
 func (h *Directory) MayHaveCommits() (groups []ident.GroupID) {
 	v := h.members.View()
 	loaded := residency.Loaded[*member](v)
+	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, _ *residency.Common) {
+		if n.Work == residency.HasErrands || n.Work == residency.WorkUnknown {
+			groups = append(groups, g)
+		}
+	})
 	v.Close()
 	for _, m := range loaded {
 		l, info := m.applier.Ledger(), m.published()

@@ -25,7 +25,7 @@
 //
 // So has each feature that needs little of a member. It declares that as a small interface or a few functions:
 //
-//	followers  unloaded members of objects that take entries without being loaded
+//	records    the work that members do without being loaded, see RECORDS.md
 //	held       unloaded members that move in batches without being loaded
 //	resting    members that begin as unloaded ones, after a restart or from a seed
 //	progress   waiting until the members of a group have caught up

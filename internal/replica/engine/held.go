@@ -42,7 +42,7 @@ func (h *Lifecycle) Hold(ctx context.Context, driver ident.NodeID, wanted []stor
 func (h *loader) heldHost() held.Host {
 	return held.Host{
 		Node: h.node, Ctx: h.ctx, Exec: h.exec, Log: h.wal, Disk: &h.disk, Peers: &h.health.peers, Behind: &h.health.behind,
-		Submit: h.submit, DeleteLogs: h.deleteLogs, CommitSnapshot: h.saver.CommitDeferred,
+		Submit: h.submit, DeleteLogs: h.deleteLogs,
 		Release: h.releaseHeld, Fold: h.fold, Deliver: h.deliver,
 		Elected: func(s *Spec, term uint64) {
 			if report := h.config.OnElected; report != nil {
@@ -56,6 +56,7 @@ func (h *loader) heldHost() held.Host {
 // openHeld makes the core of a member. It returns false if the member has rows on disk or a long log, and also if it has a lease, since that needs ticks.
 func (h *loader) openHeld(k store.Key, u *residency.Unloaded) (held.Replica, bool) {
 	m, snapshot, err := h.reopen(k.Group, u)
+	m.disk.ForgetTail()
 	if err != nil || snapshot == nil || h.disk.Rows.Has(k) || h.disk.Rows.CheckPresent(k) != nil {
 		return held.Replica{}, false
 	}

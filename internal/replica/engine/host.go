@@ -249,6 +249,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	if c.Indexes != nil {
 		h.appliers.SendEntries = c.Indexes.SendEntries
 	}
+	h.Lifecycle.resting.Objects = objectTypes(c.Types)
 	for i := range c.Loops {
 		h.loops = append(h.loops, newLoop(h, i))
 	}
@@ -335,7 +336,6 @@ func (h *Host) Close() {
 	h.applyWorkers.Close()
 	h.snapshotWorkers.Close()
 	h.loader.loadWorkers.Close()
-	h.loader.saver.Wait()
 	h.wg.Wait()
 	h.stopWatching()
 }

@@ -44,8 +44,9 @@ type readRequest struct {
 }
 
 type inMessage struct {
-	member *member // nil if it is unloaded, see stepUnloaded
+	member *member // nil if it is a record. The body then still has its header
 	from   ident.NodeID
+	boot   uint64 // see residency.Message
 	body   []byte
 	memory *bufpool.Buffer // that body is in, with a user for this message, or nil
 }

@@ -22,17 +22,18 @@ import (
 // ReadLedger calls read with the state of a group between two entries. read must not wait, or keep anything that the state may change. The error is
 // ErrNotLeader if the group is not led here, or is closed or unloaded, and ErrBusy if a command runs for long.
 func (h *Calls) ReadLedger(g ident.GroupID, read func(*rsm.State)) error {
-	if m := h.member(g); m == nil || m.applier.Leadership.Leading() == 0 {
+	m := h.member(g)
+	if m == nil || m.applier.Leadership.Leading() == 0 {
 		return ErrNotLeader
 	}
-	return h.ReadAnyLedger(g, read)
+	return h.readLedgerOf(m, read)
 }
 
-// ReadAnyLedger is ReadLedger for a member that need not lead.
-func (h *Calls) ReadAnyLedger(g ident.GroupID, read func(*rsm.State)) error {
-	m := h.member(g)
-	if m == nil {
-		return ErrNotLeader
+// ReadAnyLedger is ReadLedger for a member that need neither lead nor be loaded.
+func (h *Calls) ReadAnyLedger(ctx context.Context, g ident.GroupID, read func(*rsm.State)) error {
+	m, err := h.loader.loaded(ctx, g)
+	if err != nil {
+		return err
 	}
 	return h.readLedgerOf(m, read)
 }
@@ -48,7 +49,7 @@ func (h *Calls) readLedgerOf(m *member, read func(*rsm.State)) error {
 	})
 }
 
-// LoadLedger is ReadAnyLedger for a member that may be unloaded. A sealed group is unloaded even if it has
+// LoadLedger is ReadAnyLedger, and waits until the member has its state. A sealed group is unloaded even if it has
 // messages left.
 func (h *Calls) LoadLedger(ctx context.Context, g ident.GroupID, read func(*rsm.State)) error {
 	_, err := withLoaded(ctx, h.loader, g, func(m *member) ([]byte, error) {

@@ -208,7 +208,8 @@ func (h *Lifecycle) Destroy(g ident.GroupID) error {
 	}
 	h.config.Deaths.Forget(g)
 	h.mu.Lock()
-	if h.members.Remove(g, m, nil, nil); g.IsCatalog() {
+	h.members.Remove(g, m, nil)
+	if g.IsCatalog() {
 		h.newestCatalog.Store(uint64(h.directory.NewestCatalog(0)))
 	}
 	h.removed = slices.DeleteFunc(append(h.removed, m), func(m *member) bool { return len(m.applier.Leadership.RunningHooks()) == 0 })

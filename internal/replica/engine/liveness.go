@@ -67,12 +67,18 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	}
 	if restarted {
 		// The leader's process is gone, although its node was hardly silent.
-		h.suspect(0, func(m *member) bool { return m.published().Leader == from })
+		h.loseLeadersOn(from)
 	}
 	if beat.Unheard && !wasDeaf && h.peers.Of(from).Deaf && h.mayBeHeard() {
 		// A leader that can send and not receive may have lost its quorum. Then neither a call nor a timer wakes it.
-		h.suspect(0, func(m *member) bool { return m.published().Leader == from })
+		h.loseLeadersOn(from)
 	}
+}
+
+// loseLeadersOn tells the members and records that a node's process no longer leads them.
+func (h *Health) loseLeadersOn(node ident.NodeID) {
+	h.suspect(0, func(m *member) bool { return m.published().Leader == node })
+	h.members.LookAtOverdue()
 }
 
 // Connected records which process of a node this node is connected to.
@@ -128,13 +134,13 @@ func (h *Host) SendHeartbeats() {
 	h.Lifecycle.leaveBrokenLinks()
 	if len(silent) > 0 {
 		h.Health.behind.LookAgain()
+		h.members.LookAtOverdue()
 	}
 	h.loader.wakeBehind()
 	h.loader.openRestored()
 	h.loader.keepAppointments()
 	h.memory.NoteShortage()
-	h.loader.writeBackSome()
-	h.loader.tails.Sweep()
+	h.loader.records.Sweep()
 	if !h.config.Manual {
 		h.memory.WatchHeap(h.disk.Rows.Borrowed())
 	}

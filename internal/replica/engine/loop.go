@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"runtime"
@@ -18,10 +18,11 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/cleanup"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -69,8 +70,9 @@ type eventLoop struct {
 	wakes, unloads liveness.Turns // see visit
 	parked         parked.Table
 	cleanups       cleanup.Table
-	followers      followers.Loop
-	hand           int // position in members, see makeRoom
+	records        records.Loop
+	note           []byte // of the message that is being sent
+	hand           int    // position in members, see makeRoom
 
 	bytes atomic.Int64 // memory of the members, see weigh
 
@@ -85,7 +87,7 @@ func newLoop(h *Host, index int) *eventLoop {
 		done:  make(chan struct{}),
 	}
 	l.parked = parked.Table{Exec: h.exec, Rand: h.config.Rand, Now: l.now, Call: l.call, Courier: h.config.OnDirect}
-	l.followers = followers.Loop{Tails: &h.loader.tails, Driver: (*followerDriver)(l)}
+	l.records = records.Loop{Node: &h.loader.records, Driver: (*recordDriver)(l)}
 	l.sender.encode = func(dst []byte) []byte { return routes.AppendMessage(dst, l.sender.group, l.sender.message) }
 	return l
 }
@@ -197,8 +199,8 @@ func (l *eventLoop) handle(in *inbox) {
 				t.member.persisted(t.number)
 			}
 		}
-		for _, a := range w.appends {
-			l.followers.Appended(a, true)
+		for i := range w.records {
+			l.records.Synced(&w.records[i], true)
 		}
 		w.release()
 	}
@@ -206,7 +208,9 @@ func (l *eventLoop) handle(in *inbox) {
 		if msg := &in.messages[i]; msg.member != nil {
 			l.step(msg)
 		} else {
-			l.stepUnloaded(msg)
+			g := ident.GroupID(binary.LittleEndian.Uint64(msg.body))
+			l.stepRecord(g, residency.Message{From: msg.from, Boot: msg.boot, Body: msg.body[messageHeader:]})
+			msg.memory.Release()
 		}
 	}
 	for _, a := range in.applied {
@@ -259,7 +263,7 @@ func (l *eventLoop) handle(in *inbox) {
 		l.tickAwake()
 		l.cleanUpDue()
 		l.visitDue()
-		l.followers.AskForCommits()
+		l.records.Tick()
 		l.parked.Tick()
 	}
 	l.flush()
@@ -337,7 +341,7 @@ func (l *eventLoop) step(in *inMessage) {
 	m, memory := in.member, in.memory
 	defer func() { memory.Release() }()
 	if m.applier.Unloaded() {
-		l.host.loader.deliver(in.from, m.spec.Group, bytes.Clone(in.body))
+		l.stepRecord(m.spec.Group, residency.Message{From: in.from, Boot: in.boot, Body: in.body})
 		return
 	}
 	if !m.running() {
@@ -376,6 +380,9 @@ func (l *eventLoop) step(in *inMessage) {
 	if err = m.core.Step(*msg); msg.Kind == consensus.MsgAppendReply {
 		m.progress.Note()
 	}
+	if msg.From == m.core.Leader() && routes.KeepsLeadership(msg.Kind) {
+		m.leaderBoot = in.boot
+	}
 	if n := len(msg.Entries); n > 0 {
 		m.borrowed.Add(msg.Entries[n-1].Index, m.core.LastIndex(), memory)
 		memory = nil
@@ -404,9 +411,7 @@ func (l *eventLoop) flush() {
 		m.reads.CheckBarrier((*reader)(m), m.queue.evaluation)
 		m.queue.proposeWaiting(m)
 		m.startQueries()
-		if m.inflight.Rare() && m.queue.LockedAt() != m.core.LastIndex() { // the release of a lock follows soon
-			m.core.TellCommit()
-		}
+		m.tellCommit()
 		for m.running() && m.core.HasOutput() {
 			m.core.Output(&l.out)
 			l.dispatch(m)
@@ -419,6 +424,7 @@ func (l *eventLoop) flush() {
 		if m.role != consensus.Leader && m.pace() != liveness.Ticking {
 			l.resumeApplying(m)
 		}
+		l.leaveIfPassed(m)
 		if l.batch != nil && !l.blocked && l.batch.Size() >= submitBytes {
 			l.submit() // the disk can begin
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -20,24 +20,26 @@ type memberLog struct {
 	journaled   uint64                  // the period of the journal in which it was last recorded
 	unlogged    bool                    // the snapshot has everything, and there is no log. The next write begins one
 	commitMoved bool                    // the newest commit index is not written yet
+	marked      bool                    // the log ends with a mark, see member.logMark
+	owesOutlook bool                    // a follower was told of the last commit without the outlook
 }
 
 // pendingWrites are the tickets that one batch of the log makes durable.
 type pendingWrites struct {
 	loop    *eventLoop
 	tickets []reached
-	appends []followers.Write
+	records []records.Write
 	lazy    int         // tickets that need no sync of their own
 	done    func(error) // complete, bound once
 }
 
 func (w *pendingWrites) release() {
-	w.tickets, w.appends, w.lazy = emptied(w.tickets), emptied(w.appends), 0
+	w.tickets, w.records, w.lazy = emptied(w.tickets), emptied(w.records), 0
 	w.loop.freeWrites.Put(w)
 }
 
 // awaited reports whether anybody waits until the batch is durable.
-func (w *pendingWrites) awaited() bool { return len(w.tickets)+len(w.appends) > 0 }
+func (w *pendingWrites) awaited() bool { return len(w.tickets)+len(w.records) > 0 }
 
 // complete is called by the log when the batch is durable or has failed.
 func (w *pendingWrites) complete(err error) {
@@ -71,7 +73,7 @@ func (l *eventLoop) openBatch() *wal.Batch {
 // beginLog gives a member a log that begins after its snapshot.
 func (l *eventLoop) beginLog(m *member) {
 	m.disk.BeginLog(l.openBatch(), m.core)
-	m.log.unlogged = false
+	m.log.unlogged, m.log.marked = false, false
 }
 
 // write adds one write of a member to the batch.
@@ -79,7 +81,7 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 	if m.log.unlogged {
 		l.beginLog(m)
 	}
-	m.log.commitMoved = false
+	m.log.commitMoved, m.log.marked, m.stay.examined = false, false, false
 	l.appender.Write(l.openBatch(), &m.disk, w)
 	l.writes.tickets = append(l.writes.tickets, reached{m, w.Ticket})
 	if m.spec.Group.IsCatalog() && l.host.Health.mesh.FewLinks() &&
@@ -88,13 +90,22 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 	}
 }
 
-// writeCommit writes a commit index that has moved since the last write. Nothing waits for it.
+// writeCommit writes a commit index that has moved since the last write, and the mark of a member that sleeps. Nothing
+// waits for it.
 func (l *eventLoop) writeCommit(m *member) {
-	if !m.log.commitMoved || m.log.unlogged || m.failed != nil { // the core of a failed member may have entries that were not written
+	if m.log.unlogged || m.failed != nil { // the core of a failed member may have entries that were not written
 		return
 	}
-	m.log.commitMoved = false
+	if m.log.marked && !m.log.commitMoved {
+		return
+	}
+	mark := m.logMark()
+	if !m.log.commitMoved && (!mark.Set || l.host.wal.Full()) {
+		return
+	}
+	m.log.commitMoved, m.log.marked = false, mark.Set
 	state := durable.LogState(m.core.HardState())
+	state.Mark = mark
 	l.openBatch().Append(m.disk.LogKey(), &state, nil)
 }
 
@@ -102,7 +113,7 @@ func (l *eventLoop) writeCommit(m *member) {
 // iteration, which follows a tick or a completed write.
 func (l *eventLoop) submit() {
 	batch, writes := l.batch, l.writes
-	sync := len(writes.tickets)+len(writes.appends) > writes.lazy
+	sync := len(writes.tickets)+len(writes.records) > writes.lazy
 	err := l.host.submit(batch, sync, writes.done)
 	if errors.Is(err, wal.ErrOverloaded) || errors.Is(err, wal.ErrFull) {
 		if now := l.host.exec.Monotonic(); !l.blocked && now >= l.nextWarning {
@@ -155,8 +166,8 @@ func (h *shared) logFailed(w *pendingWrites, err error) {
 			for _, t := range w.tickets {
 				t.member.fail(err)
 			}
-			for _, a := range w.appends {
-				w.loop.followers.Appended(a, false)
+			for i := range w.records {
+				w.loop.records.Synced(&w.records[i], false)
 			}
 		})
 	default:

@@ -46,6 +46,8 @@ type member struct {
 	progress  *progress.Wait
 	checksums checksums
 
+	leaderBoot uint64 // of the process that has last spoken as its leader, 0 if that is not known
+
 	// What the core said last.
 	term uint64
 	role consensus.Role

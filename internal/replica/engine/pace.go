@@ -35,9 +35,12 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 	}
 	if next == liveness.Asleep {
 		after := m.unloadAfter()
-		passed := m.stay.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.memory.Churns()
+		passed := m.place.HasSlept() && m.passes()
 		if m.stay.early.Store(passed); passed {
+			m.stay.used.Store(false) // by the call that it was loaded for
 			after = min(after, 1)
+		} else if m.isSpare() {
+			after = min(after, liveness.EarlySleep)
 		}
 		m.stay.unloadIn(m, after)
 		m.expectExpiry()
@@ -45,6 +48,11 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 	if min(was, next) < liveness.Ticking || max(was, next) > liveness.Quiet {
 		l.weigh(m)
 	}
+}
+
+// passes reports whether the member leaves the memory as soon as its calls have ended.
+func (m *member) passes() bool {
+	return m.stay.passing && m.core.LastIndex() > 1 && m.host.memory.Churns()
 }
 
 // updatePace lets the pace follow the core. It is called whenever a member may have changed, after its output is collected.
@@ -96,6 +104,13 @@ func (l *eventLoop) visitDue() {
 		}
 	}
 	l.makeRoom()
+}
+
+// leaveIfPassed unloads a member that has just fallen asleep after its calls, without waiting for the next tick.
+func (l *eventLoop) leaveIfPassed(m *member) {
+	if m.pace() == liveness.Asleep && m.stay.early.Load() && m.stay.unloadAt <= l.now()+1 && l.mayUnload() {
+		l.unload(m)
+	}
 }
 
 // visit does what is due for a member, and returns when to visit it again.
@@ -170,7 +185,9 @@ func (m *member) quietUntil() int64 {
 // sleepAt returns the monotonic time at which a quiet member falls asleep.
 func (m *member) sleepAt() int64 {
 	after := m.applier.Config().SleepAfter
-	if m.sleepsEarly() {
+	if m.stay.loadedAt != 0 && m.passes() {
+		after = min(after, m.host.tick) // while it is still in the CPU's cache
+	} else if m.sleepsEarly() {
 		after = min(after, liveness.EarlySleep)
 	}
 	return m.place.UsedAt() + int64(after)

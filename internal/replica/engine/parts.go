@@ -11,9 +11,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/resting"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/roster"
@@ -81,7 +81,7 @@ type loader struct {
 	lastConfig  atomics.Pointer[decodedConfig] // see decodeConfig
 	loads       atomic.Int64
 	loadTime    atomic.Int64 // ns
-	tails       followers.Tails
+	records     records.Node
 	saver       saving.Saver
 	closeSaves  atomic.Bool // Close is taking snapshots, or is about to
 }
@@ -153,7 +153,7 @@ func (h *Host) connect() *Host {
 	h.Directory = Directory{shared: s, health: health, roster: roster.New()}
 	h.loader = loader{shared: s, host: h, clock: clock, health: health, directory: directory, loadWorkers: workers.NewPool()}
 	l.saver = saving.Saver{Workers: s.snapshotWorkers, Manual: s.config.Manual}
-	l.connectTails()
+	l.connectRecords()
 	h.Calls = Calls{shared: s, versions: &h.Versions, clock: clock, directory: directory, loader: l}
 	h.Snapshots = Snapshots{shared: s, health: health, loader: l, streams: snapshotlimit.NewLimiter(s.exec)}
 	h.Maintenance = Maintenance{shared: s, clock: clock, health: health, directory: directory, loader: l}

@@ -173,7 +173,11 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 		if !run.End() {
 			return // see abandonLoad
 		}
+		if err == nil && m.core.Role() == consensus.Leader {
+			m.applier.Leadership.LeadOn(m.core.Term())
+		}
 	}
+	m.disk.ForgetTail()
 	if err != nil && (info.Role == consensus.Leader || info.Leader == 0) {
 		config := m.disk.SavedConfig()
 		m.expectSuccessor(info.Term, config.All())
@@ -207,7 +211,10 @@ func (h *loader) reopen(g ident.GroupID, u *residency.Unloaded) (m *member, smal
 	atomics.Store(&m.info, &info)
 	if err == nil {
 		if u.Size <= durable.LongSnapshot {
-			small = m.disk.OpenSmall()
+			small = h.disk.OpenSmall(m.spec.Key())
+		}
+		if small != nil && u.Tail > 0 {
+			m.disk.ReadTail(small.Index+1, u.Last()+1)
 		}
 		rested := u.Rested()
 		rested.Behind = h.health.behind.Of(g)
@@ -299,22 +306,32 @@ func (m *member) reloaded(err error) {
 	if leaderless {
 		m.core.ForgetLeader() // its node was lost meanwhile, and this member was not told
 	}
+	if leaderless && u.Work != residency.NoWork {
+		m.core.Wake()
+	}
 	if err == nil && u.Open > 0 {
 		m.core.AskForLeader()
-	} else if err == nil && onlyFolds(waiters) && h.Health.behind.Of(g) == nil {
+	} else if err == nil && onlyFolds(waiters) && u.Work == residency.NoWork && h.Health.behind.Of(g) == nil {
 		m.core.SleepLeaderless()
 	}
 	m.peers.nodes = u.AppendOthers(m.peers.inline[:0], h.node) // they were counted all the time
 	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
 	m.stay.visited = leaderless && h.memory.ExpectsVisits(m.spec.Type)
 	m.stay.loadedAt = secondOf(h.exec.Monotonic())
-	m.stay.called = slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return w.Serve })
+	m.leaderBoot = u.Common.LeaderBoot
+	m.stay.examined = u.Common.Leads()
+	m.stay.folds = slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return w.Folds })
+	m.log.marked = u.Work == residency.NoWork && h.Health.behind.Of(g) == nil
 	if m.applier.AwaitsRestore() { // openRestored could not find the member until now
 		h.appliers.SomeAwaitRestore.Store(true)
 	}
 	m.begin(false, err)
-	m.checksums.resumeAudit(m)
-	if leaderless && u.Open > 0 {
+	for _, w := range waiters {
+		for _, msg := range w.Messages {
+			m.loop.step(&inMessage{member: m, from: msg.From, boot: msg.Boot, body: msg.Body})
+		}
+	}
+	if leaderless && u.Work == residency.WorkUnknown {
 		m.election.elects(m) // it is awake, so no call would make it campaign before its election timeout
 	}
 	for _, w := range waiters {
@@ -406,7 +423,7 @@ type MemberCounts struct {
 // MemberCounts counts the members of this node.
 func (h *Reports) MemberCounts() MemberCounts {
 	c := MemberCounts{Bytes: h.memberBytes(), Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
-	c.Tails = h.members.Tails()
+	c.Tails, _ = h.members.Tails()
 	v := h.members.View()
 	defer v.Close()
 	all := v.Counts()

@@ -10,7 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/saving"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
-	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
 // The next start of a node may run another build, and that would run the commands in the log again. So Close takes a snapshot of each state
@@ -70,7 +69,6 @@ func (h *loader) saveApplied(members []*member) {
 			s.SaveLoaded(&m.applier)
 		}
 	}
-	s.SaveDeferred(&h.saver, h.members.TakeAll(), h.wal, func(b *wal.Batch) error { return h.submit(b, false, nil) })
 	for _, g := range saving.UnloadedWithLog(&h.members, h.store) {
 		if s.Begin(2) { // their states are large
 			h.loadWorkers.Push(func() {

@@ -34,6 +34,7 @@ func (l *eventLoop) send(m *member, messages []consensus.Message) {
 		if node == 0 {
 			continue
 		}
+		l.addOutlook(m, msg)
 		l.sender.group, l.sender.message = m.spec.Group, msg
 		if err := l.host.config.Transport.Send(node, l.sender.encode); err != nil {
 			m.core.Unreachable(msg.To)
@@ -87,9 +88,9 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 		}
 		i := h.loopOf(g).index // without a look at the member, which is not in the cache
 		if m := asMember(v.Member(g)); m != nil {
-			perLoop[i] = append(perLoop[i], inMessage{m, from, b[messageHeader:], memory})
+			perLoop[i] = append(perLoop[i], inMessage{m, from, boot, b[messageHeader:], memory})
 		} else if v.Follows(g) {
-			perLoop[i] = append(perLoop[i], inMessage{nil, from, b, memory})
+			perLoop[i] = append(perLoop[i], inMessage{nil, from, boot, b, memory})
 		} else if _, u := v.Find(g); u != nil && needs(u, b[messageHeader:]) { // without u, the member was removed; the sender learns it from the catalog
 			unloaded = append(unloaded, b)
 		}
@@ -104,19 +105,18 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 	}
 	for _, b := range unloaded {
 		b = bytes.Clone(b)
-		h.loader.deliver(from, ident.GroupID(binary.LittleEndian.Uint64(b)), b[messageHeader:])
+		g := ident.GroupID(binary.LittleEndian.Uint64(b))
+		h.loader.deliver(g, residency.Message{From: from, Boot: boot, Body: b[messageHeader:]})
 	}
 }
 
 // deliver passes on a message when the member that it is for is loaded.
-func (h *loader) deliver(from ident.NodeID, g ident.GroupID, body []byte) {
-	h.load(g, false, len(body), func(error) { h.deliverLoaded(from, g, body) })
-}
-
-func (h *loader) deliverLoaded(from ident.NodeID, g ident.GroupID, body []byte) {
-	if m := h.member(g); m != nil {
-		m.loop.deliver([]inMessage{{m, from, body, nil}})
-	}
+func (h *loader) deliver(g ident.GroupID, msg residency.Message) {
+	h.load(g, false, len(msg.Body), func(error) {
+		if m := h.member(g); m != nil {
+			m.loop.deliver([]inMessage{{m, msg.From, msg.Boot, msg.Body, nil}})
+		}
+	})
 }
 
 // needs reports whether an unloaded member must be loaded for a message. Checksums are lost: the next ones will tell the same.
@@ -125,7 +125,10 @@ func needs(u *residency.Unloaded, body []byte) bool {
 		return false
 	}
 	msg, err := consensus.DecodeMessage(body)
-	return err == nil && msg.To == consensus.MemberID(u.Common.Member) && (u.Open > 0 || !u.Rested().Ignores(msg.To, &msg))
+	if err != nil || msg.To != consensus.MemberID(u.Common.Member) {
+		return false
+	}
+	return u.Work == residency.WorkUnknown || !u.Rested().Ignores(msg.To, &msg)
 }
 
 func appendUint64(dst []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(dst, v) }

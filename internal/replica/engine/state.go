@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -46,7 +47,14 @@ func (h *Snapshots) OpenState(ctx context.Context, g ident.GroupID) (applier.Sta
 		if err != nil || found && have.Index == u.Index {
 			return h.openSnapshot(k)
 		}
-		if m, err = h.loader.loadedForBackup(ctx, g); err != nil { // the log has more
+		if s, body, err := h.loader.records.ReadState(g, u); err == nil { // the log has more
+			info, state, err := describeState(s, io.NopCloser(bytes.NewReader(body)))
+			if err == nil && info.Sealed == lifecycle.EndedSeal {
+				return applier.StateInfo{}, nil, fmt.Errorf("group %q: %w", u.Name, protocol.ErrEnded)
+			}
+			return info, state, err
+		}
+		if m, err = h.loader.loadedForBackup(ctx, g); err != nil {
 			return applier.StateInfo{}, nil, err
 		}
 		if u.Tail > 0 {
@@ -90,6 +98,10 @@ func (h *Snapshots) openSnapshot(k store.Key) (applier.StateInfo, io.ReadCloser,
 	if err != nil {
 		return applier.StateInfo{}, nil, err
 	}
+	return describeState(s, body)
+}
+
+func describeState(s store.Snapshot, body io.ReadCloser) (applier.StateInfo, io.ReadCloser, error) {
 	info := applier.StateInfo{Index: s.Index, Term: s.Term, Size: s.Size}
 	stream := bufio.NewReaderSize(body, int(min(s.Size, 64<<10))) // a backup opens very many small snapshots
 	if err := info.Describe(stream); err != nil {
@@ -107,7 +119,6 @@ func (h *loader) mendSnapshot(k store.Key) {
 		m.applier.Snapshots.ReplaceSnapshot()
 	} else if u != nil {
 		h.members.ForgetOrigin(k.Group)
-		h.writeBackNow(k.Group) // that one is intact
 		h.load(k.Group, false, 0, func(error) {
 			if m := h.member(k.Group); m != nil { // a load that was under way may have succeeded without a damaged record
 				h.snapshotWorkers.Push(func() { _ = m.saveRecord() })

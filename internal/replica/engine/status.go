@@ -150,7 +150,7 @@ func (m *member) publish() {
 		info.Role, info.Leader = consensus.Follower, 0
 	}
 	before := m.setInfo(info)
-	if info.Asleep && info.Role == consensus.Leader {
+	if info.Asleep && info.Role == consensus.Leader && !m.stay.examined {
 		m.applier.ExamineAsleep()
 	}
 	if elected := info.Role == consensus.Leader && (before.Role != info.Role || before.Term != info.Term); elected && m.host.config.OnElected != nil {

@@ -63,6 +63,7 @@ func (h *loader) abandonLoad(g ident.GroupID) {
 		return
 	}
 	m, _, err := h.reopen(g, u)
+	m.disk.ForgetTail()
 	if err == nil {
 		err = applier.GivenUp(call)
 	}

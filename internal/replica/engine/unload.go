@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -8,18 +9,19 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
 
-// A member that has slept for group.Config.UnloadAfter is unloaded: its state, sessions, core and buffers leave the memory. Before that,
-// a snapshot has everything that it applied, or everything but a short log. A residency.Unloaded stays, from which the member sleeps on when
-// it is loaded again, see reload.go. So a leader still leads, and the next call needs no election.
+// A member that has slept for group.Config.UnloadAfter is unloaded: its state, sessions, core and buffers leave the
+// memory, and it becomes a record. It sleeps on from that when it is loaded again, see reload.go. So a leader still
+// leads, and the next call needs no election. Timers, and the time at which a group ends unused, pass to the agenda.
 //
-// If memory is short, members are unloaded earlier, see memory.go and write_back.go, here and in residency. Timers, and the time at which a group ends unused, pass to the agenda.
+// Such a member takes a snapshot first, since it may stay away for long. A small object that leaves early needs none,
+// and keeps its last entries as a tail. It leaves early if memory is short, see memory.go, or if it is one of many
+// followers.
 //
-// Members with something to do or to remember stay loaded: effects, watchers, hooks. So does the catalog.
+// Members with watchers or hooks stay loaded, and so do the catalog and a leader with effects.
 
 // MayElect returns false if most of the voters' nodes of a group are gone, as far as this node knows.
 func (h *Directory) MayElect(g ident.GroupID) bool {
@@ -48,7 +50,8 @@ type residence struct {
 	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
 	passing  bool        // it leaves the memory when its calls end, see residency.Memory.Churns
 	visited  bool        // it was probably loaded only for a visit, see ExpectVisits
-	called   bool        // it was loaded for a call, and not for a snapshot
+	examined bool        // it leads on without a new entry, so the findings about its tables still hold
+	folds    bool        // it was loaded to take a snapshot
 	loadedAt uint32      // see secondOf; 0 if it was never unloaded
 }
 
@@ -59,17 +62,35 @@ const (
 	unloadsPerTick = 512
 	// visitStay is how long a member sleeps after a visit before it is unloaded. Several consumers may visit it in turn.
 	visitStay = 2 * time.Second
+	// manyMembers is the number of members in an event loop from which on the followers of small objects do not wait for
+	// UnloadAfter. Their records do the same job.
+	manyMembers = 1024
+	// leadersTail is the longest tail with which a leader leaves. Each load applies it again.
+	leadersTail = 8
 )
 
-// idle reports whether the member has nothing to do soon, and nothing to remember but its state.
-func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
+// idle reports whether a record can take the member's place.
+func (m *member) idle() bool {
+	return m.idleUntilDue() && m.mayLeaveUntilDue() || m.isUnused() && m.onlyFollows()
+}
 
-// idleUntilDue is like idle for a member that may have something to do at a later time, see Applier.NextDue.
-func (m *member) idleUntilDue() bool {
+// idleUntilDue reports whether the member has nothing to do before a later time, see Applier.NextDue.
+func (m *member) idleUntilDue() bool { return m.isUnused() && !m.applier.Leadership.HasEffects() }
+
+// isUnused reports whether no call, watcher or hook needs the member, and it runs no effect.
+func (m *member) isUnused() bool {
 	changesLeader := m.handover.Awaited() || m.campaigns || len(m.election.electing) > 0
 	hasCalls := !m.queue.isEmpty() || m.inflight.Len() > 0 || m.reads.Arrived()+m.reads.Len() > 0
 	return m.fenced == 0 && !changesLeader && !hasCalls && m.leaseChange == (leaseChange{}) && !m.applier.ServesProgram()
 }
+
+// onlyFollows reports whether the member's record would do its whole job: the leader looks after whatever is pending.
+func (m *member) onlyFollows() bool {
+	return m.role == consensus.Follower && m.core.Leader() != 0 && m.outlook().Work() != residency.WorkUnknown
+}
+
+// isSpare reports whether the member is a follower that need not wait for UnloadAfter.
+func (m *member) isSpare() bool { return scheduleOf(m.loop).Len() > manyMembers && m.onlyFollows() }
 
 // unloadAfter returns how long the member sleeps before it is unloaded. 0 means never.
 func (m *member) unloadAfter() time.Duration {
@@ -113,89 +134,118 @@ func (m *member) leaveSoon() {
 
 // unload unloads a sleeping member. If that must wait, it is put off: for long if the member was used or has something to do.
 func (l *eventLoop) unload(m *member) {
-	h, a, after := l.host, &m.applier, m.unloadAfter()
+	h, after := l.host, m.unloadAfter()
 	if after == 0 || m.stay.used.Swap(false) || !m.idle() || m.log.keepsLog(m) {
 		l.putOff(m, liveness.Asleep, after)
 		return
 	}
-	// A member that has applied nothing needs a snapshot too. The disk must also say that the member has nothing to do, so that the next start
-	// leaves it there, unless the start must load it.
-	saved, _ := m.core.SnapshotIndex()
-	// A large state needs no other snapshot if its log is short: to apply that again takes about as long as to load the state.
-	large := a.Snapshots.SnapshotSize() >= a.Config().SnapshotLeast && !a.Snapshots.Bloated()
-	stored := m.applier.ReplaysQuickly(m.core) && (saved == m.core.LastIndex() || large)
-	mark := m.applier.MarkAt(m.core.LastIndex())
-	if t := mark.Trouble; t != nil {
-		t.Leader = m.published().Leader
-		t.Boot = h.Health.peers.Of(t.Leader).Boot
-	}
-	startLoads := mark.Index == 0 || m.recallsBehind()
-	full, tail := h.wal.Full(), false
-	if (full || h.Health.StoreFull()) && m.applier.ReplaysQuickly(m.core) {
-		stored, startLoads = true, true // nothing is written, so that queries cannot fill the memory
-	} else if full {
+	full := h.wal.Full()
+	switch {
+	case (full || h.Health.StoreFull()) && m.applier.ReplaysQuickly(m.core):
+		// Nothing is written, so that queries cannot fill the memory.
+	case full:
 		l.putOff(m, liveness.Asleep, after) // see shrinkLog
 		return
-	} else {
-		makesRoom := m.stay.called && m.stay.early.Load() && m.role == consensus.Leader
-		tail = !startLoads && makesRoom && h.loader.tails.LeaderKeepsTail(m.core, a, &m.disk, mark)
-	}
-	if !tail && (!stored || !startLoads && !m.disk.Mark().Equal(mark)) {
-		switch {
-		case !a.Snapshots.MaySnapshot(l.now()):
-		case !m.core.Asleep(): // a message of this iteration has woken it, and its last entries may never be committed
-		case stored:
-			h.loader.saver.SaveIdle(&a.Snapshots, func() error { return m.disk.SaveIdle(mark, m.fence) }, func() { l.call(m.leaveSoon) })
-		default:
-			h.loader.saver.SaveLast(&a.Snapshots)
-		}
+	case m.keepsTail():
+	case m.saveBeforeLeaving():
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry))
 		return
 	}
 	rested, ok := m.core.Rest()
-	if !ok || !m.applier.StopIdle(false) {
+	if !ok || !m.applier.StopIdle() {
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry/4))
 		return
 	}
+	saved, _ := m.core.SnapshotIndex()
 	if !full && !m.log.unlogged && saved == rested.Index && m.disk.SavedVote() == durable.VoteOf(m.core.HardState()) {
 		l.openBatch().Delete(m.disk.LogKey())
 		m.log.unlogged = true
 	}
-	if tail {
-		l.logIdle(m)
-	}
-	l.leave(m, rested, nil, tail)
+	l.writeCommit(m)
+	l.leave(m, rested)
 }
 
-// leave replaces a member that has stopped by what stays of it. deferred may be nil. With tail, it leaves without a snapshot, see Tails.LeaderKeepsTail.
-func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residency.Deferred, tail bool) {
+// tail returns the size of the entries behind the snapshot of a small object, and 0 for any other member.
+func (m *member) tail() uint8 {
+	sn := &m.applier.Snapshots
+	if !m.applier.IsObject() || sn.SnapshotSize() > durable.LongSnapshot {
+		return 0
+	}
+	saved, _ := m.core.SnapshotIndex()
+	return residency.TailOf(m.core.LastIndex()-saved, sn.LogBytes())
+}
+
+// keepsTail reports whether the member leaves without a snapshot, although it has new entries.
+func (m *member) keepsTail() bool {
+	longest := uint8(residency.MaxTail / 2)
+	if m.role == consensus.Leader {
+		longest = leadersTail
+	}
+	if tail := m.tail(); tail == 0 || tail > longest || m.stay.folds || !m.stay.early.Load() && !m.isSpare() {
+		return false
+	}
+	return m.outlook().Work() != residency.WorkUnknown && m.hasPlainTail() && m.host.loader.records.HasRoom()
+}
+
+// saveBeforeLeaving has a snapshot or a mark written that the member needs before it is unloaded. It returns false if
+// the disk has everything.
+func (m *member) saveBeforeLeaving() (waits bool) {
+	h, l, a := m.host, m.loop, &m.applier
+	// A member that has applied nothing needs a snapshot too. A large state needs no other snapshot if its log is
+	// short: to apply that again takes about as long as to load the state.
+	saved, _ := m.core.SnapshotIndex()
+	large := a.Snapshots.SnapshotSize() >= a.Config().SnapshotLeast && !a.Snapshots.Bloated() && !m.stay.folds
+	stored := a.ReplaysQuickly(m.core) && (saved == m.core.LastIndex() || large)
+	// The disk must also say that the member has nothing to do, so that the next start leaves it there.
+	mark := a.MarkAt(m.core.LastIndex())
+	if t := mark.Trouble; t != nil {
+		t.Leader = m.published().Leader
+		t.Boot = h.Health.peers.Of(t.Leader).Boot
+	}
+	startLoads := mark.Index == 0 || m.recallsBehind() || a.Leadership.HasEffects()
+	switch {
+	case stored && (startLoads || m.disk.Mark().Equal(mark)):
+		return false
+	case !a.Snapshots.MaySnapshot(l.now()):
+	case !m.core.Asleep(): // a message of this iteration has woken it, and its last entries may never be committed
+	case stored:
+		h.loader.saver.SaveIdle(&a.Snapshots, func() error { return m.disk.SaveIdle(mark, m.fence) }, func() { l.call(m.leaveSoon) })
+	default:
+		h.loader.saver.SaveLast(&a.Snapshots)
+	}
+	return true
+}
+
+// leave replaces a member that has stopped by its record.
+func (l *eventLoop) leave(m *member, rested consensus.Rested) {
 	h, a, info := l.host, &m.applier, m.published()
 	if m.stay.early.Load() {
 		h.memory.LeftEarly()
 	}
+	lastTerm, _ := m.core.TermOf(rested.Index)
 	u := &residency.Unloaded{
 		Numbers: residency.Numbers{
-			Index: rested.Index, Round: rested.Round, ConfigIndex: info.ConfigIndex, Size: a.Snapshots.SnapshotSize(), Due: m.applier.NextDue(), Created: m.spec.Created,
-			LeftAt: h.memory.UnloadedEarly(), Timers: residency.CountTimers(a.TimerCount()),
+			Index: rested.Index, Round: rested.Round, ConfigIndex: info.ConfigIndex, Size: a.Snapshots.SnapshotSize(),
+			Due: a.NextDue(), Created: m.spec.Created,
+			LeftAt: h.memory.UnloadedEarly(), Timers: residency.CountTimers(a.TimerCount()), Tail: m.tail(),
 		},
 		Name: m.spec.Name, Nodes: residency.NodesOf(m.core.Configuration()),
 		Common: &residency.Common{
-			Type: m.spec.Type, Member: m.spec.Member, Term: rested.Term, Leader: rested.Leader, LeaderNode: info.Leader, LeaderBoot: h.Health.peers.Of(info.Leader).Boot,
-			Sealed: info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.log.unlogged, Leases: m.core.UsesLeases(),
-			TimerTrouble: a.TimerTrouble(),
+			Type: m.spec.Type, Member: m.spec.Member, Term: rested.Term, Vote: m.core.HardState().Vote, LastTerm: lastTerm,
+			Leader: rested.Leader, LeaderNode: info.Leader,
+			LeaderBoot: cmp.Or(m.leaderBoot, h.Health.peers.Of(info.Leader).Boot),
+			Sealed:     info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.log.unlogged, Leases: m.core.UsesLeases(),
+			Promise: uint64(m.core.PromiseTicks()), TimerTrouble: a.TimerTrouble(),
+			Follows: m.fitsRecord() && !m.core.Configuration().Joint(),
 		},
 	}
-	marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle
-	if marked && m.role == consensus.Follower && followers.MayFollow(m.core, a, rested) {
-		u.Common.Follows, u.Common.Vote, u.Common.Promise = true, m.core.HardState().Vote, uint64(m.core.PromiseTicks())
-	}
-	if tail || deferred == nil && a.IsObject() && h.Health.lacksSpace() {
-		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index) // on a full disk, it is folded when there is space
+	if a.Leadership.HasEffects() {
+		u.Work, u.Due = m.outlook().Work(), h.Clock.RoughNow()
 	}
 	if !m.disk.Mark().Recorded && m.disk.ChangedLease() == nil {
 		u.Origin = residency.OriginOf(&m.spec)
 	}
-	h.members.Remove(m.spec.Group, m, u, deferred)
+	h.members.Remove(m.spec.Group, m, u)
 	l.setPace(m, liveness.OnDisk)
 	m.applier.Leadership.Resign()
 	h.memory.Freed()
@@ -226,8 +276,6 @@ func (h *loader) keepAppointments() {
 		switch leader, t := h.directory.infoOf(g, u).Leader, h.health.tally(u); {
 		case h.delaysAppointment(u):
 			return -1
-		case leader != 0 && u.Tail > 0 && !full: // its entries may have moved the due time
-			return 0
 		case leader != 0 && leader != h.node, !t.Quorum():
 			return -1
 		case full && (leader == 0 || 2*(t.Up-t.Here-t.Full) <= t.All): // the others have no majority with room

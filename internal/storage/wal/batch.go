@@ -125,23 +125,28 @@ func (b *Batch) Append(m Member, st *State, entries []Entry) {
 	if st == nil && len(entries) == 0 {
 		return
 	}
-	need := 96
+	need := 128
 	for i := range entries {
 		need += 16 + len(entries[i].Data)
 	}
 	if !b.grow(need) {
 		return
 	}
-	flags := byte(0)
+	flags, mark := byte(0), Mark{}
 	if st != nil {
 		flags = flagState | st.flags()
 	}
-	q := b.begin(kindAppend, flags, m)
+	if st != nil && len(entries) == 0 {
+		mark = st.Mark
+	}
+	q := b.begin(kindAppend, flags|mark.flags(), m)
 	if st != nil {
 		b.putState(*st)
 		q.hasState, q.state = true, *st
+		q.state.Mark = mark
 	}
 	b.putEntries(q, entries)
+	b.buf = mark.appendTo(b.buf)
 	b.finish(q)
 }
 
@@ -168,16 +173,21 @@ func (b *Batch) base(kind byte, m Member, base, baseTerm uint64, st *State) {
 	if base >= maxIndex {
 		b.fail(fmt.Errorf("%w: group %016x member %d: base %d is beyond all indexes", ErrInvalid, m.Group, m.ID, base))
 	}
-	if !b.grow(96) {
+	if !b.grow(128) {
 		return
 	}
-	q := b.begin(kind, st.flags(), m)
+	var mark Mark
+	if st != nil {
+		mark = st.Mark
+	}
+	q := b.begin(kind, st.flags()|mark.flags(), m)
 	if st != nil {
 		b.putState(*st)
 		q.hasState, q.state = true, *st
 	}
 	b.buf = binary.AppendUvarint(b.buf, base)
 	b.buf = binary.AppendUvarint(b.buf, baseTerm)
+	b.buf = mark.appendTo(b.buf)
 	q.base, q.baseTerm = base, baseTerm
 	b.finish(q)
 }

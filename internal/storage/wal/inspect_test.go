@@ -22,13 +22,15 @@ func TestInspectAndVerifyReadWithoutChanging(t *testing.T) {
 	var got []string
 	for r, err := range Inspect(dir, Options{}) {
 		must(t, err)
-		got = append(got, fmt.Sprintf("%d %s %v state=%v%v base=%d/%d entries=%d", r.Batch, r.Kind, r.Member, r.HasState, r.State, r.Base, r.BaseTerm, len(r.Entries)))
+		state := [3]uint64{r.State.Term, r.State.Vote, r.State.Commit}
+		got = append(got, fmt.Sprintf("%d %s %v state=%v%v base=%d/%d entries=%d",
+			r.Batch, r.Kind, r.Member, r.HasState, state, r.Base, r.BaseTerm, len(r.Entries)))
 	}
-	want := `1 reset {2 1} state=true{3 1 7 false} base=7/2 entries=0
-1 append {2 1} state=false{0 0 0 false} base=0/0 entries=2
-2 append {3 4} state=true{1 1 0 false} base=0/0 entries=0
-2 compact {2 1} state=false{0 0 0 false} base=8/3 entries=0
-2 delete {3 4} state=false{0 0 0 false} base=0/0 entries=0`
+	want := `1 reset {2 1} state=true[3 1 7] base=7/2 entries=0
+1 append {2 1} state=false[0 0 0] base=0/0 entries=2
+2 append {3 4} state=true[1 1 0] base=0/0 entries=0
+2 compact {2 1} state=false[0 0 0] base=8/3 entries=0
+2 delete {3 4} state=false[0 0 0] base=0/0 entries=0`
 	if s := strings.Join(got, "\n"); s != want {
 		t.Errorf("records:\n%s\nwant:\n%s", s, want)
 	}

@@ -251,7 +251,7 @@ func TestSegmentsRollAndAreRecycled(t *testing.T) {
 	l := open(t, "wal", Options{FS: fs})
 	quiet, busy, deleted := Member{2, 1}, Member{3, 1}, Member{4, 1}
 	must(t, submit(l, func(b *Batch) {
-		b.Reset(quiet, 3, 1, State{Term: 4, Vote: 2, Commit: 5, Idle: true})
+		b.Reset(quiet, 3, 1, markedState)
 		b.Append(quiet, nil, entries(4, 6, 4, 50))
 		b.Append(deleted, nil, entries(1, 6, 4, 50))
 	}))
@@ -274,7 +274,7 @@ func TestSegmentsRollAndAreRecycled(t *testing.T) {
 		closeLog(t, l)
 		l = open(t, "wal", Options{FS: fs})
 		wantEntries(t, l, quiet, entries(4, 6, 4, 50))
-		wantRecovered(t, l, quiet, Recovered{State: State{Term: 4, Vote: 2, Commit: 5, Idle: true}, Base: 3, BaseTerm: 1, Last: 9})
+		wantRecovered(t, l, quiet, Recovered{State: markedState, Base: 3, BaseTerm: 1, Last: 9})
 		r, _ := l.Load(busy)
 		wantEntries(t, l, busy, entries(r.Base+1, 3000-r.Base, 1, 1000))
 		if len(l.Members()) != 2 {
@@ -298,4 +298,9 @@ func TestBatchLongerThanASegment(t *testing.T) {
 	closeLog(t, l)
 	l = open(t, "wal", Options{FS: fs})
 	wantEntries(t, l, m, all)
+}
+
+// markedState has all that a state can have.
+var markedState = State{
+	Term: 4, Vote: 2, Commit: 5, Idle: true, Mark: Mark{Time: 7, Due: 1 << 60, Timers: 2, Set: true},
 }

@@ -25,6 +25,13 @@ func (e *extent) end() uint64 { return e.first + uint64(e.count) } // index afte
 // but more must be read to get one entry.
 const mergeBytes = 32 << 10
 
+// A log with fewer than fewExtents merges them only up to nearBytes, or if a quarter of the result is its own.
+// Such a log is read whenever its member is loaded, and its index is small anyway.
+const (
+	fewExtents = 8
+	nearBytes  = 2 << 10
+)
+
 // memberLog is the index of one member's log.
 //
 // The fields protected by mu describe what is durable. The fields that begin with next belong
@@ -34,6 +41,7 @@ type memberLog struct {
 
 	mu                 sync.Mutex
 	term, vote, commit uint64 // with idle, a State. That has padding, and there may be a million of these
+	mark               *Mark  // nil unless it is set
 	base, baseTerm     uint64
 	last               uint64
 	extents            []extent // by index, without gaps once recovery is over
@@ -108,11 +116,26 @@ func (ml *memberLog) apply(r *queued, at place) {
 }
 
 func (ml *memberLog) state() State {
-	return State{Term: ml.term, Vote: ml.vote, Commit: ml.commit, Idle: ml.idle}
+	s := State{Term: ml.term, Vote: ml.vote, Commit: ml.commit, Idle: ml.idle}
+	if ml.mark != nil {
+		s.Mark = *ml.mark
+	}
+	return s
 }
+
+// plainMark is the mark of most members, which share it.
+var plainMark = Mark{Set: true}
 
 func (ml *memberLog) putState(s State) {
 	ml.term, ml.vote, ml.commit, ml.idle = s.Term, s.Vote, s.Commit, s.Idle
+	switch {
+	case !s.Mark.Set:
+		ml.mark = nil
+	case s.Mark == plainMark:
+		ml.mark = &plainMark
+	default:
+		ml.mark = new(s.Mark)
+	}
 }
 
 func (ml *memberLog) setState(s State, at place) {
@@ -129,7 +152,9 @@ func (ml *memberLog) append(first uint64, count uint32, at place) {
 	at.segment.live.Add(int64(at.size))
 	if n := len(ml.extents); n > 0 && ml.open {
 		e := &ml.extents[n-1]
-		if span := at.off + at.size - e.off; e.segment == at.segment && e.end() == first && span <= mergeBytes {
+		span := at.off + at.size - e.off
+		dense := span <= max(nearBytes, 4*(e.own+at.size))
+		if e.segment == at.segment && e.end() == first && span <= mergeBytes && (dense || n >= fewExtents) {
 			e.size, e.count, e.own = span, e.count+count, e.own+at.size
 			return
 		}

@@ -23,19 +23,31 @@ type Entry struct {
 // State is what a member must remember besides its entries.
 type State struct {
 	Term, Vote, Commit uint64
-	// Idle is a hint for the next start: the member's last entries give it nothing to do. It is a flag of the record, which readers that do not know it ignore.
+	// Idle is what releases 5 to 8 wrote in place of Mark. It says that the member's last entries leave the mark in its
+	// snapshot true.
 	Idle bool
+	// Mark is stored only if the record has no entries.
+	Mark Mark
+}
+
+// A Mark is a hint for the next start: a member whose log is committed to its end has nothing to do before a time. The
+// log does not interpret it. A reader that does not know marks gets the same log without them.
+type Mark struct {
+	Time, Due int64
+	Timers    uint32
+	Set       bool
 }
 
 // record is a decoded record. entries aliases the bytes it was read from.
 //
 //	every record:   kind 1, flags 1, group uvarint, member uvarint, then
-//	append:         [state], first uvarint, count uvarint, entries
+//	append:         [state], first uvarint, count uvarint, entries or [mark]
 //	move:           first uvarint, count uvarint, entries
-//	reset, meta:    state, base uvarint, base term uvarint
+//	reset, meta:    state, base uvarint, base term uvarint, [mark]
 //	compact:        base uvarint, base term uvarint
 //	delete, void:   ignored
 //	state:          term, vote, commit, each uvarint
+//	mark:           time, due, timers, each uvarint
 //	entry:          term uvarint, kind 1, length uvarint, data
 type record struct {
 	kind           byte
@@ -51,6 +63,7 @@ type record struct {
 const (
 	flagState = 1
 	flagIdle  = 2
+	flagMark  = 4
 )
 
 func (s *State) flags() byte {
@@ -58,6 +71,25 @@ func (s *State) flags() byte {
 		return flagIdle
 	}
 	return 0
+}
+
+func (m *Mark) flags() byte {
+	if m.Set {
+		return flagMark
+	}
+	return 0
+}
+
+func (m *Mark) appendTo(b []byte) []byte {
+	if !m.Set {
+		return b
+	}
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(m.Time)), uint64(m.Due))
+	return binary.AppendUvarint(b, uint64(m.Timers))
+}
+
+func (c *cursor) mark() Mark {
+	return Mark{Time: int64(c.uvarint()), Due: int64(c.uvarint()), Timers: uint32(c.uvarint()), Set: true}
 }
 
 func (c *cursor) state(flags byte) State {
@@ -98,6 +130,9 @@ func decodeRecord(b []byte) (r record, ok bool) {
 	case kindDelete, kindVoid:
 	default:
 		return r, false
+	}
+	if flags&flagMark != 0 && r.hasState && r.count == 0 {
+		r.state.Mark, r.entries = c.mark(), nil
 	}
 	return r, c.ok && r.base < maxIndex
 }

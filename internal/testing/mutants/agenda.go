@@ -6,7 +6,7 @@ const unloadedTimersFire = "./internal/testing/sim -run ^TestHazard210_"
 var agendaMutants = []Mutant{
 	{
 		Name: "unloaded-member-forgets-its-timers", Hazard: 210, File: "internal/replica/engine/unload.go",
-		Old: "Due: m.applier.NextDue(),", New: "", CaughtBy: unloadedTimersFire,
+		Old: "Due: a.NextDue(),", New: "", CaughtBy: unloadedTimersFire,
 	},
 	{
 		Name: "unloaded-follower-leaves-timers-to-a-lost-leader", Hazard: 210, File: "internal/replica/engine/unload.go",

@@ -300,7 +300,7 @@ var consensusMutants = []Mutant{
 	},
 	{
 		Name: "believes-the-last-term", Hazard: 52, File: "consensus/step.go",
-		Old: "case m.Term > c.maxTerm():", New: "case false:",
+		Old: "case m.Term > maxTerm:", New: "case false:",
 		CaughtBy: "./consensus -run ^TestHazard52_",
 	},
 	{

@@ -21,8 +21,8 @@ const (
 var incrementMutants = []Mutant{
 	inIncrements("journal-records-a-member-once", engineJournal,
 		"m.log.journaled != j.period.Load()", "m.log.journaled == 0", "./fleet"),
-	inIncrements("journal-misses-unloaded-followers", "internal/replica/engine/followers/loop.go",
-		"l.Driver.Journal(w.Group)", "_ = w", "./internal/replica/engine"),
+	inIncrements("journal-misses-unloaded-followers", "internal/replica/engine/records/loop.go",
+		"l.Driver.Journal(g)", "_ = g", "./internal/replica/engine"),
 	inIncrements("journal-records-only-writes", engineJournal,
 		"&& m.core.LastIndex() > m.core.Commit()", "&& len(m.loop.out.Write.Entries) > 0", "./internal/replica/engine"),
 	inIncrements("first-position-hides-uncommitted-entries", engineJournal,

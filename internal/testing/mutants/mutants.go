@@ -96,7 +96,7 @@ func (m *Mutant) parts() []Mutant {
 func All() []Mutant {
 	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, recurringMutants, walMutants,
 		receiptMutants,
-		fleetMutants, joinMutants, onDemandMutants, backupMutants, unloadMutants, batchMutants, damageMutants,
+		fleetMutants, joinMutants, onDemandMutants, backupMutants, unloadMutants, recordMutants, batchMutants, damageMutants,
 		diagnosisMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, leaseMutants,
 		togetherMutants, attemptMutants, directMutants, seriesMutants, operatorMutants, operatorIndexMutants, commandMutants,
 		modelMutants, tableModelMutants, editMutants, functionMutants, deployMutants, historyMutants, indexMutants,

@@ -19,45 +19,11 @@ var unloadMutants = []Mutant{
 		New:      "if s := &a.state; s.Machine() != nil {\n\t\t\tmachine := s.Machine()\n\t\t\ts.Init(s.Identity, *s.Config, s.Index, s.Time)\n\t\t\ts.BeginWith(machine)\n\t\t}\n\t\terr = a.replay(last)",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard70_",
 	},
-	{
-		Name: "log-deleted-before-a-deferred-snapshot", Hazard: 217, File: "internal/replica/engine/write_back.go",
-		Old: "\tm.loop.leave(m, rested, &", New: "\tm.loop.openBatch()\n\tm.loop.batch.Delete(m.disk.LogKey())\n\tm.loop.leave(m, rested, &",
-		CaughtBy: "./internal/testing/sim -run ^TestHazard217_",
-	},
-	{
-		Name: "unloaded-follower-acknowledges-too-early", Hazard: 293, File: "internal/replica/engine/followers/loop.go",
-		Old: "l.Driver.Await(Write{f.Append, from, msg.To})", New: "l.Appended(Write{f.Append, from, msg.To}, true)",
-		CaughtBy: "./internal/testing/sim -run ^TestHazard293_",
-	},
-	{
-		Name: "unloaded-follower-forgets-its-vote", Hazard: 293, File: "internal/replica/engine/unload.go",
-		Old: "= true, m.core.HardState().Vote", New: "= true, 0",
-		CaughtBy: "./internal/testing/sim -run ^TestHazard293_",
-	},
-	{
-		Name: "unloaded-follower-forgets-its-log", Hazard: 293, File: "internal/replica/engine/residency/follow.go",
-		Old: "func(c *Common) { c.Unlogged = false }", New: "func(c *Common) {}",
-		CaughtBy: "./internal/testing/sim -run ^TestHazard293_",
-	},
-	{
-		Name: "unloaded-follower-misses-an-earlier-timer", Hazard: 294, File: "internal/replica/engine/followers/loop.go",
-		Old: " && u.Due <= passive.FirstTimer", New: "",
-		Level: ByTest, Why: "simulated objects have no timer that is far enough away for them to be unloaded",
-		CaughtBy: "./internal/replica/engine -run ^TestHazard294_",
-	},
-	{
-		Name: "leader-leaves-an-earlier-timer-in-its-tail", Hazard: 294, File: "internal/replica/engine/followers/tails.go",
-		Old: "storedDue != 0 && storedDue <= due)", New: "storedDue != 0)",
-		Level: ByTest, Why: "simulated objects have no timer that is far enough away for them to be unloaded",
-		CaughtBy: "./internal/replica/engine -run ^TestHazard294_",
-	},
-	foundByModel("unloaded-follower-begins-its-log-again", "internal/replica/engine/residency/follow.go",
-		"stateOf(row, c), c.Unlogged, f.Append", "stateOf(row, c), true, f.Append", "Simulator", "moves,faults"),
 	foundByModel("load-overlooks-a-tail", "internal/replica/engine/reload.go",
 		"Applied: u.Index}, small, u.Common.Unlogged)", "Applied: u.Index}, small, u.Common.Unlogged || u.Tail > 0)", "Simulator", "moves,faults"),
 	{
 		Name: "messages-load-no-member", Hazard: 71, File: "internal/replica/engine/send.go",
-		Old: "return err == nil && msg.To == consensus.MemberID(u.Common.Member) && (u.Open > 0 || !u.Rested().Ignores(msg.To, &msg))", New: "_ = msg\n\treturn false && err == nil",
+		Old: "return u.Work == residency.WorkUnknown || !u.Rested().Ignores(msg.To, &msg)", New: "return false",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard70_",
 	},
 	{
@@ -186,7 +152,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "restart-loads-what-has-nothing-to-do", Hazard: 131, File: "internal/replica/engine/unload.go", Level: ByTest,
-		Old: "!startLoads && !m.disk", New: "saved != m.core.LastIndex() && !startLoads && !m.disk",
+		Old: "stored && (startLoads ||", New: "stored && (startLoads || saved == m.core.LastIndex() ||",
 		Why:      "it only costs time, and only if there are very many such groups",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard131_",
 	},

@@ -94,18 +94,14 @@ func (d *disk) wrote(r *wal.Record) {
 	}
 	w.result.Checked++
 	l.unlogged = false
+	d.countRecordWork(r, l)
 	switch r.Kind {
 	case "append":
 		if r.HasState {
 			l.setState(r.State, false)
 		}
-		if r.State.Idle && g.leaders[r.State.Term] == ident.MemberID(r.Member.ID) {
-			w.result.Counts["tails of leaders"]++
-		}
 		if len(r.Entries) > 0 {
-			if l.append(r.Entries); r.State.Idle {
-				w.result.Counts["entries of unloaded followers"]++
-			}
+			l.append(r.Entries)
 		}
 	case "reset":
 		l.setState(r.State, false)
@@ -121,6 +117,26 @@ func (d *disk) wrote(r *wal.Record) {
 			delete(d.durable, r.Member)
 			l.lost = true
 		}
+	}
+}
+
+// countRecordWork counts what members have written without being loaded, so that a test can show that it has seen that.
+func (d *disk) countRecordWork(r *wal.Record, l *memberLog) {
+	if d.n.host == nil || d.looking {
+		return
+	}
+	if info, _ := d.n.host.Directory.Info(l.g.id); !info.Unloaded {
+		return
+	}
+	switch counts := d.n.w.result.Counts; {
+	case len(r.Entries) > 0:
+		counts["entries of records"]++
+	case r.State.Vote != 0 && (r.State.Term > l.state.Term || l.state.Vote == 0):
+		counts["votes of records"]++
+	case r.State.Mark.Set && l.g.leaders[r.State.Term] == l.id:
+		counts["tails of leaders"]++
+	case r.Kind == "delete":
+		counts["logs deleted for records"]++
 	}
 }
 

@@ -64,14 +64,15 @@ func TestHazard217_MembersLeaveBeforeTheirSnapshots(t *testing.T) {
 func TestHazard293_UnloadedFollowersAppend(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	holdUntil(t, tuning.Runs[uint64](24, 100), []string{"entries of unloaded followers", "tails of leaders"}, func(seed uint64) Plan {
+	reached := []string{"entries of records", "votes of records", "tails of leaders", "logs deleted for records"}
+	holdUntil(t, tuning.Runs[uint64](24, 100), reached, func(seed uint64) Plan {
 		p := NewPlan(Groups, 10*seed+6, Deploy|Sleep|Crash|Power|Partition|Transfer|Reorder|Duplicate, Sound)
 		p.Faults |= Sleep
 		p.Steps, p.Size, p.members, p.think, p.pace, p.memory = 4*shortRun, Size{Nodes: 3, Groups: 3, Clients: 2}, 3, time.Second, 4*time.Second, 0
 		p.config.ElectionTimeout, p.config.LeaseDrift, p.config.SleepAfter, p.config.UnloadAfter = time.Second, 0, 100*time.Millisecond, time.Millisecond
 		if seed%3 == 1 {
 			p.config.LeaseDrift = 100 * time.Millisecond
-		} else if seed%6 == 2 { // snapshots are deferred, and only two members may have tails
+		} else if seed%6 == 2 { // only two members may have tails, so these are folded all the time
 			p.config.UnloadAfter, p.memory = time.Hour, 1200
 		}
 		return p

@@ -109,12 +109,9 @@ type Events interface {
 	ExplainQuery(s *rsm.State, query []byte, err, cause error) error
 	// Used says that the leader of an object with tables has applied entries or answered a query. It may read the state.
 	Used(s *rsm.State)
-	// Resting returns the mark for a snapshot at an index, and a Deferrer if the member is unloaded early.
-	Resting(index uint64) (durable.IdleMark, Deferrer)
+	// Resting returns the mark for a snapshot at an index.
+	Resting(index uint64) durable.IdleMark
 }
-
-// A Deferrer is offered a member's last snapshot. If it returns true, it calls then with whether it has taken the snapshot over.
-type Deferrer func(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool
 
 // Applier is the half of a member that applies committed entries. The event loop fills the queue, and one apply worker at a time empties it.
 // Only that worker uses the fields that are neither atomic nor set by Init.
@@ -172,10 +169,16 @@ func (a *Applier) Begin(c group.Config, at consensus.SnapshotMeta) {
 
 // identity returns whose state the member has.
 func (a *Applier) identity() program.Identity {
+	id := a.node.Identity(a.spec)
+	id.Type, id.Guard = a.typ, &a.guard
+	return id
+}
+
+// Identity returns whose state a member has, without the program.
+func (n *Node) Identity(spec *durable.Spec) program.Identity {
 	return program.Identity{
-		Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Loaded: a.spec.Loaded, Type: a.typ, Guard: &a.guard,
-		Clock: a.node.Clock, Now: &a.node.Now, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil,
-		IndexLimits: a.node.IndexLimits,
+		Group: spec.Group, Name: spec.Name, Created: spec.Created, Loaded: spec.Loaded,
+		Clock: n.Clock, Now: &n.Now, KnownRules: n.Rules, InFleet: n.OnErrands != nil, IndexLimits: n.IndexLimits,
 	}
 }
 

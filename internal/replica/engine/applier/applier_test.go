@@ -38,13 +38,13 @@ type news struct {
 	failed         error
 }
 
-func (n *news) Applied(index uint64)                      { n.applied = index }
-func (n *news) Failed(reason error)                       { n.failed = reason }
-func (n *news) Failure() error                            { return n.failed }
-func (n *news) Saved(meta consensus.SnapshotMeta)         { n.saved = meta.Index }
-func (*news) Encoded(error)                               {}
-func (*news) SettingsChanged()                            {}
-func (*news) Resting(uint64) (durable.IdleMark, Deferrer) { return durable.IdleMark{}, nil }
+func (n *news) Applied(index uint64)              { n.applied = index }
+func (n *news) Failed(reason error)               { n.failed = reason }
+func (n *news) Failure() error                    { return n.failed }
+func (n *news) Saved(meta consensus.SnapshotMeta) { n.saved = meta.Index }
+func (*news) Encoded(error)                       {}
+func (*news) SettingsChanged()                    {}
+func (*news) Resting(uint64) durable.IdleMark     { return durable.IdleMark{} }
 
 // text is a machine that appends its commands, and panics after "!".
 type text struct{ bytes.Buffer }
@@ -148,10 +148,12 @@ func TestAnotherApplierContinuesFromTheSnapshot(t *testing.T) {
 	kept := store.OpenMemory("")
 	a := newByHand(t, kept)
 	a.commit("a")
-	if a.Snapshots.WantSnapshot(func(error) {}); a.StopIdle(false) {
+	a.Snapshots.WantSnapshot(func(error) {})
+	if a.StopIdle() {
 		t.Fatal("it stops with work to do")
 	}
-	if a.work(); a.news.saved != 2 || !a.StopIdle(false) {
+	a.work()
+	if a.news.saved != 2 || !a.StopIdle() {
 		t.Fatalf("it does not stop after the snapshot at %d", a.news.saved)
 	}
 	a.expect("", ErrUnloaded)

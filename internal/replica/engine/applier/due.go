@@ -62,10 +62,10 @@ func DueAfterStart(d store.Due, removeAfter time.Duration) int64 {
 // IsWatched reports whether any query is watched through this member.
 func (a *Applier) IsWatched() bool { return a.Queries.Watched().InUse() }
 
-// ServesProgram reports whether effects, watchers or hooks need the member in memory.
+// ServesProgram reports whether running effects, watchers or hooks need the member in memory.
 func (a *Applier) ServesProgram() bool {
 	ld := &a.Leadership
-	return ld.HasEffects() || ld.Effects().Runs() != 0 || a.IsWatched() || len(ld.RunningHooks()) != 0
+	return ld.Effects().Runs() != 0 || a.IsWatched() || len(ld.RunningHooks()) != 0
 }
 
 // UnloadAfter returns how long the member sleeps before it is unloaded, 0 for always.

@@ -43,9 +43,7 @@ func (ld *Leadership) Lead(term uint64) {
 	}
 	name, h := ld.a.spec.Name, ld.a.hooks
 	ld.a.enqueue(task{do: func(*Worker) {
-		ld.a.leading = term != 0
-		ld.resumeKeyChecks()
-		ld.effects.Lead((*actor)(ld), term)
+		ld.begin(term)
 		if h != nil && was != 0 && h.OnDeposed != nil {
 			ld.a.callHook("OnDeposed", func() { h.OnDeposed(name, was) })
 		}
@@ -56,6 +54,25 @@ func (ld *Leadership) Lead(term uint64) {
 	if term != 0 && ld.worksWhileLeading() {
 		ld.startLeading(term)
 	}
+}
+
+// LeadOn is Lead for a member that has just been loaded and leads on, before its event loop has it. That saves a trip
+// to the apply worker. It does nothing if the leader has work to begin.
+func (ld *Leadership) LeadOn(term uint64) {
+	if a := ld.a; a.hooks != nil || a.Sealed() != 0 || a.AwaitsRestore() || ld.HasEffects() {
+		return
+	}
+	ld.a.machineMu.Lock()
+	defer ld.a.machineMu.Unlock()
+	ld.leads.Store(term)
+	ld.begin(term)
+}
+
+// begin runs while machineMu is held.
+func (ld *Leadership) begin(term uint64) {
+	ld.a.leading = term != 0
+	ld.resumeKeyChecks()
+	ld.effects.Lead((*actor)(ld), term)
 }
 
 // startLeading calls WhileLeading once the last call for this group has returned.

@@ -294,16 +294,16 @@ func (a *Applier) answerAwaited() {
 	})
 }
 
-// StopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the machine. saving says that
-// the caller has the snapshot that is being taken.
-func (a *Applier) StopIdle(saving bool) bool {
+// StopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the
+// machine.
+func (a *Applier) StopIdle() bool {
 	if !a.machineMu.TryLock() {
 		return false
 	}
 	defer a.machineMu.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.scheduled || len(a.queue)+len(a.awaited)+len(a.Snapshots.wanted) > 0 || a.Snapshots.snapshotting.Load() && !saving {
+	if a.scheduled || len(a.queue)+len(a.awaited)+len(a.Snapshots.wanted) > 0 || a.Snapshots.snapshotting.Load() {
 		return false
 	}
 	if a.state.CutIsVolatile() {

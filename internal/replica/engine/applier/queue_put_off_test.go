@@ -48,7 +48,8 @@ func TestEntriesThatWerePutOffAreApplied(t *testing.T) {
 		if a.follow(true); a.follow(true) != 2 {
 			t.Fatal("the entries are not put off")
 		}
-		if a.Shrink(); a.StopIdle(false) {
+		a.Shrink()
+		if a.StopIdle() {
 			t.Fatal("it stops with entries to apply")
 		}
 		if next(a); a.news.applied != a.last || a.Resume() != nil {

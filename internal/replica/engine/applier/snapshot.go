@@ -99,7 +99,6 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 	}
 	sn.snapshotRefused.Store(false)
 	patient := done == nil || sn.patient && len(sn.wanted) == 1
-	deferrable := done != nil && patient
 	if done == nil {
 		done = func(error) {}
 	}
@@ -113,8 +112,8 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 		return true
 	}
 	meta := consensus.SnapshotMeta{Index: sn.a.state.Index, Term: sn.a.term, Config: sn.a.membership.Clone(), ConfigIndex: sn.a.memberIndex}
-	mark, offer := sn.a.events.Resting(meta.Index)
-	logBytes := sn.resetLogBytes()
+	mark := sn.a.events.Resting(meta.Index)
+	sn.resetLogBytes()
 	sn.measure.savedDroppable.Store(sn.a.droppable.Load())
 	save := func() durable.Written {
 		return sn.writeSnapshot(inPlace, func(w *snapshotWriter) error {
@@ -134,21 +133,11 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 	}
 	sn.a.node.SnapshotWorkers.Push(func() {
 		s, voted := save(), sn.a.disk.Voted()
-		s.Mark, s.Patient, s.LogBytes = mark, patient && changes == nil, logBytes
+		s.Mark, s.Patient = mark, patient && changes == nil
 		if s.Err == nil {
 			s.Writer = sn.a.node.Disk.Rows.Attach(sn.a.spec.Key(), s.Writer, changes)
 		}
-		commit := func() { sn.a.disk.Commit(s, meta, voted, func(err error) { sn.snapshotEnded(s, meta, err, done) }) }
-		mayDefer := deferrable && offer != nil && s.Err == nil && !s.ChangesRows()
-		if !mayDefer || !offer(s, meta, voted, func(taken bool) {
-			if taken {
-				done(nil)
-			} else {
-				sn.a.node.SnapshotWorkers.Push(commit)
-			}
-		}) {
-			commit()
-		}
+		sn.a.disk.Commit(s, meta, voted, func(err error) { sn.snapshotEnded(s, meta, err, done) })
 	})
 	return true
 }
@@ -158,10 +147,10 @@ func (sn *Snapshots) Bloated() bool {
 	return 4*(int64(sn.measure.savedDroppable.Load())-sn.a.DroppableBytes()) > sn.snapshotSize.Load()
 }
 
-// resetLogBytes begins to count the log toward the next snapshot, and returns the old count. It runs on the apply worker.
-func (sn *Snapshots) resetLogBytes() int64 {
+// resetLogBytes begins to count the log toward the next snapshot. It runs on the apply worker.
+func (sn *Snapshots) resetLogBytes() {
 	sn.keptBytes.Add(sn.logBytes.Load())
-	return sn.logBytes.Swap(0)
+	sn.logBytes.Store(0)
 }
 
 // snapshotEnded is called when a snapshot is durable, or has failed.

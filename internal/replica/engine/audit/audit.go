@@ -5,7 +5,7 @@
 // checksum. Each member sends the leader the checksum of its state at that entry. If most voters have the same checksum, every
 // member with another one is stopped.
 //
-// A group that sleeps early, see liveness.ManyAwake, is checked when it is used the next time. An unloaded object is checked after some of its loads.
+// A group that sleeps early, see liveness.ManyAwake, is checked when it is used the next time.
 //
 // A member must never be stopped although its state is right. So only machines are compared that write equal states as equal
 // bytes, and only members whose nodes run the same program: another one may have more fields in its state. Answers and messages
@@ -75,9 +75,6 @@ func (u *Audit) pause(idle bool, unchecked uint64) (pause time.Duration, due boo
 
 // New begins the audit of a leadership whose log ends at last. All times are monotonic.
 func New(term, last uint64, now int64) Audit { return Audit{term: term, checked: last, askedAt: now} }
-
-// Postpone does without the check that comes when the group is idle for the first time.
-func (u *Audit) Postpone() { u.asked = true }
 
 // Term returns the term of the leadership.
 func (u *Audit) Term() uint64 { return u.term }

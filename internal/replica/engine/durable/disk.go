@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -146,6 +147,38 @@ func (d *Disk) CreateSmall(k store.Key, body []byte) (store.SnapshotWriter, erro
 		return nil, err
 	}
 	return w, nil
+}
+
+// Prepared is a small snapshot of a member that is not loaded, before the store has it.
+type Prepared struct {
+	Writer store.SnapshotWriter
+	Header store.Snapshot
+}
+
+// CommitAll makes some snapshots durable, if possible in one transaction. It returns the error of each.
+func (d *Disk) CommitAll(all []Prepared) []error {
+	errs := make([]error, len(all))
+	var committing sync.WaitGroup
+	for i, p := range all {
+		w, queues := p.Writer.(store.QueuingWriter)
+		if !queues || d.Manual {
+			errs[i] = p.Writer.Commit(p.Header)
+			continue
+		}
+		p.Header.Patient = i < len(all)-1
+		committing.Add(1)
+		w.CommitThen(p.Header, func(err error) {
+			errs[i] = err
+			committing.Done()
+		})
+	}
+	committing.Wait()
+	for i, err := range errs {
+		if d.Note(err) != nil {
+			all[i].Writer.Abort()
+		}
+	}
+	return errs
 }
 
 // MayHaveRecord returns false if the store says that a log belongs to no member.

@@ -17,7 +17,8 @@ type Member struct {
 	disk *Disk
 	spec *Spec
 
-	lastVote Vote // as in voted
+	tail     *[]consensus.Entry // see ReadTail
+	lastVote Vote               // as in voted
 	// voted is the newest vote that went to the log, and savedVote that of the newest snapshot. The log can be deleted while they are equal.
 	voted, savedVote atomics.Pointer[Vote]
 	mark             atomics.Pointer[StoredMark] // the newest one
@@ -85,6 +86,12 @@ func (m *Member) Recover(start *consensus.Start, small *SmallSnapshot, unlogged 
 
 // Entries implements consensus.Storage.
 func (m *Member) Entries(lo, hi, maxBytes uint64) ([]consensus.Entry, error) {
+	if m.tail != nil {
+		tail := *m.tail
+		if first := tail[0].Index; lo >= first && lo < hi && hi <= first+uint64(len(tail)) {
+			return tail[lo-first : hi-first], nil
+		}
+	}
 	es, err := m.disk.Log.Entries(LogKey(m.spec.Key()), lo, hi, maxBytes)
 	if err != nil {
 		return nil, err
@@ -95,6 +102,17 @@ func (m *Member) Entries(lo, hi, maxBytes uint64) ([]consensus.Entry, error) {
 	}
 	return out, nil
 }
+
+// ReadTail reads the few entries in [lo, hi) once for both the core and the state of a member that is being loaded.
+// Call ForgetTail before other goroutines get the member.
+func (m *Member) ReadTail(lo, hi uint64) {
+	if tail, _ := m.Entries(lo, hi, LongSnapshot); len(tail) > 0 { // the next read reports an error
+		m.tail = &tail
+	}
+}
+
+// ForgetTail frees what ReadTail has read.
+func (m *Member) ForgetTail() { m.tail = nil }
 
 // SavedConfig returns the newest configuration on disk that can be read.
 func (m *Member) SavedConfig() consensus.Configuration {

@@ -46,7 +46,8 @@ func TestWhichSnapshotReplacesAnother(t *testing.T) {
 		{6, false, "newer", "newer"},
 	} {
 		m.SetDamaged(step.damaged)
-		if err := commit(t, m, step.index, step.body); err != nil || m.OpenSmall().Body.String() != step.want {
+		err := commit(t, m, step.index, step.body)
+		if err != nil || m.disk.OpenSmall(m.spec.Key()).Body.String() != step.want {
 			t.Fatalf("%+v: %v", step, err)
 		}
 	}

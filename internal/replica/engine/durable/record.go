@@ -78,7 +78,7 @@ func (s *Spec) FirstLeader() consensus.MemberID {
 }
 
 // An IdleMark on disk says that a member had nothing to do when its log ended at an index, at least until something was due. If the log still ends
-// there, a start leaves the member on disk. The mark is part of a snapshot, or else of the member's record.
+// there, a start leaves the member on disk. The mark is part of a snapshot, of the member's record, or of its log.
 type IdleMark struct {
 	Index uint64 // 0: there is none
 	Due   store.Due
@@ -114,4 +114,13 @@ func NewerMark(recorded IdleMark, s *store.Snapshot) StoredMark {
 		return StoredMark{IdleMark: IdleMark{Index: s.Index, Due: s.Due}}
 	}
 	return StoredMark{recorded, recorded.Index != 0}
+}
+
+// MarkInLog returns the mark at the end of a member's log. Its Index is 0 if there is none.
+func MarkInLog(logged *wal.Recovered) IdleMark {
+	m := &logged.State.Mark
+	if !m.Set || logged.State.Commit != logged.Last {
+		return IdleMark{}
+	}
+	return IdleMark{Index: logged.Last, Due: store.Due{Time: m.Time, Timer: m.Due, Timers: m.Timers}}
 }

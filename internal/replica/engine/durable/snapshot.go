@@ -26,9 +26,8 @@ type Written struct {
 	Size   int64
 	Err    error
 
-	Mark     IdleMark
-	Patient  bool  // see store.Snapshot
-	LogBytes int64 // since the last snapshot
+	Mark    IdleMark
+	Patient bool // see store.Snapshot
 }
 
 // ChangesRows reports whether the commit also writes or deletes rows on disk.
@@ -145,9 +144,9 @@ type SmallSnapshot struct {
 	Body bytes.Buffer
 }
 
-// OpenSmall returns the member's newest snapshot if that is small and can be read, or else nil.
-func (m *Member) OpenSmall() *SmallSnapshot {
-	s, body, err := m.disk.Store.OpenSnapshot(m.spec.Key())
+// OpenSmall returns a member's newest snapshot if that is small and can be read, or else nil.
+func (d *Disk) OpenSmall(k store.Key) *SmallSnapshot {
+	s, body, err := d.Store.OpenSnapshot(k)
 	if err != nil {
 		return nil
 	}

@@ -18,6 +18,8 @@ type Summary struct {
 	Member  ident.MemberID `msgpack:"m"`
 	Name    string         `msgpack:"n"`
 	Type    string         `msgpack:"t"`
+	Config  []byte         `msgpack:"c"`
+	Lease   *Lease         `msgpack:"lease"`
 	Fenced  uint64         `msgpack:"fenced"`
 	Differs *string        `msgpack:"differs"`
 	Idle    uint64         `msgpack:"idle"`
@@ -26,9 +28,12 @@ type Summary struct {
 }
 
 // rareFields are the encoded names of the fields of a Summary that most records lack.
-var rareFields = [][]byte{[]byte("\xa6fenced"), []byte("\xa7differs"), []byte("\xa4idle"), []byte("\xa3due")}
+var rareFields = [][]byte{
+	[]byte("\xa6fenced"), []byte("\xa7differs"), []byte("\xa4idle"), []byte("\xa3due"), []byte("\xa5lease"),
+}
 
-// ReadSummary reads only the first four fields of a record that has none of the rareFields. To decode a million records would be a third of the start.
+// ReadSummary reads only the first five fields of a record that has none of the rareFields. To decode a million records
+// would be a third of the start.
 func ReadSummary(record []byte) (Summary, error) {
 	if !slices.ContainsFunc(rareFields, func(name []byte) bool { return bytes.Contains(record, name) }) {
 		if r, ok := readFirstFields(record); ok {
@@ -52,6 +57,11 @@ func readFirstFields(record []byte) (r Summary, ok bool) {
 	if rest == nil || len(member) != 8 || r.Group.UnmarshalText(group) != nil {
 		return r, false
 	}
+	if bytes.HasPrefix(rest, []byte("\xa1c")) { // most groups have the default
+		if r.Config, rest = cutField(rest, 'c'); rest == nil {
+			return Summary{}, false
+		}
+	}
 	r.Member, r.Name, r.Type = ident.MemberID(binary.BigEndian.Uint64(member)), string(name), string(typ)
 	return r, true
 }
@@ -67,6 +77,8 @@ func cutField(b []byte, name byte) (value, rest []byte) {
 		size = int(code & msgpcode.FixedStrMask)
 	case code == msgpcode.Str8 || code == msgpcode.Bin8:
 		from, size = 4, int(b[3])
+	case code == msgpcode.Bin16 && len(b) > 4:
+		from, size = 5, int(binary.BigEndian.Uint16(b[3:]))
 	case code != msgpcode.Uint64:
 		return nil, nil
 	}

@@ -37,17 +37,16 @@ type Host struct {
 	Peers  *liveness.Peers
 	Behind *liveness.Behind
 
-	// Submit, DeleteLogs and CommitSnapshot write to the disk as the node's other members do.
-	Submit         func(b *wal.Batch, sync bool, done func(error)) error
-	DeleteLogs     func(logs []wal.Member, sync bool) error
-	CommitSnapshot func(d *residency.Deferred, done func(error))
+	// Submit and DeleteLogs write to the disk as the node's other members do.
+	Submit     func(b *wal.Batch, sync bool, done func(error)) error
+	DeleteLogs func(logs []wal.Member, sync bool) error
 
 	// Release ends the hold of one member, replaces what stays of it, and loads it if that is needed.
 	Release func(ident.GroupID, *residency.Unloaded)
 	// Fold asks for a load after the release, so that the member applies its log and takes a snapshot.
 	Fold func(ident.GroupID)
 	// Deliver passes a message to a member when it has been released and loaded.
-	Deliver func(from ident.NodeID, g ident.GroupID, body []byte)
+	Deliver func(ident.GroupID, residency.Message)
 
 	// Elected and Changed tell the node that a member has won an election, and that it has moved.
 	Elected func(spec *durable.Spec, term uint64)
@@ -75,7 +74,6 @@ type member struct {
 	commands bool                // its snapshot may lack some that are committed
 	setBack  bool                // it lacks entries that it has acknowledged, and takes no further part
 	stays    *residency.Unloaded // after it has moved
-	saveErr  error               // of its new snapshot
 }
 
 // A Batch has unloaded members whose cores belong to the caller. Calls and messages for them wait until Release. It is not safe for concurrent use.
@@ -162,7 +160,8 @@ func (b *Batch) Step(from ident.NodeID, messages []byte) {
 		// After an error the move does not finish, and the member is loaded. The heartbeats of tellRemoval have no round, and prove nothing.
 		if m.Core.Step(msg) == nil && msg.Context != 0 && durable.LacksAcknowledged(m.Core, &msg) {
 			m.setBack = true
-			b.host.Deliver(from, m.Spec.Group, body[routes.MessageHeader:]) // so that it fails when it is loaded
+			proof := residency.Message{From: from, Body: body[routes.MessageHeader:]}
+			b.host.Deliver(m.Spec.Group, proof) // so that it fails when it is loaded
 		}
 	}
 }

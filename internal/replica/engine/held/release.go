@@ -5,7 +5,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
@@ -71,6 +70,8 @@ func (b *Batch) finish(m *member, led bool) *residency.Unloaded {
 		u.Round, u.Common.Leader, u.Common.LeaderNode, u.Common.LeaderBoot = rested.Round, rested.Leader, m.routes.NodeOf(m.Core, rested.Leader), b.driverBoot
 	}
 	u.Index, u.ConfigIndex, u.Nodes, u.Common.Term = last, core.ConfigIndex(), residency.NodesOf(core.Configuration()), core.Term()
+	u.Common.LastTerm, _ = core.TermOf(last)
+	u.Common.Vote, u.Common.Follows = core.HardState().Vote, m.was.Common.Follows
 	h.Peers.Count(routes.Others(core.Configuration(), h.Node), m.was.AppendOthers(nil, h.Node), h.Exec.Monotonic)
 	h.Behind.Set(m.Spec.Group, nil, h.Peers.Gone)
 	return u
@@ -78,41 +79,37 @@ func (b *Batch) finish(m *member, led bool) *residency.Unloaded {
 
 // save writes the new snapshots, deletes the logs that they replace, and releases their members.
 func (b *Batch) save(finished []*member) {
-	h, ended := &b.host, make(chan struct{}, len(finished))
-	for i, m := range finished {
-		b.writeSnapshot(m, i < len(finished)-1, func(err error) { // they share a transaction, and calls may wait for it
-			m.saveErr = err
-			ended <- struct{}{}
-		})
-	}
-	for range finished {
-		if _, err := scheduler.Await(h.Ctx, h.Exec, ended); err != nil {
-			return // the host is closed
+	h := &b.host
+	var snapshots []durable.Prepared
+	var prepared, saved []*member
+	for _, m := range finished {
+		if s, err := b.prepareSnapshot(m); err == nil {
+			snapshots, prepared = append(snapshots, s), append(prepared, m)
 		}
 	}
 	var logs []wal.Member
-	for _, m := range finished {
-		if h.Disk.Note(m.saveErr) == nil {
-			logs = append(logs, m.Disk.LogKey())
+	for i, err := range h.Disk.CommitAll(snapshots) {
+		if err == nil {
+			logs, saved = append(logs, prepared[i].Disk.LogKey()), append(saved, prepared[i])
 		}
 	}
 	deleted := len(logs) > 0 && h.DeleteLogs(logs, false) == nil
+	for _, m := range saved {
+		m.stays.Common.Changing, m.stays.Common.Unlogged, m.stays.Tail = false, deleted, 0
+	}
 	for _, m := range finished {
-		if m.saveErr == nil {
-			m.stays.Common.Changing, m.stays.Common.Unlogged = false, deleted
-		}
 		h.Changed(m.Spec.Group, m.stays)
 		b.host.Release(m.Spec.Group, m.stays)
 	}
 }
 
-// writeSnapshot stores the member's state again, with the new index, configuration and vote.
-func (b *Batch) writeSnapshot(m *member, patient bool, done func(error)) {
+// prepareSnapshot writes the member's state again, with the new index, configuration and vote.
+func (b *Batch) prepareSnapshot(m *member) (durable.Prepared, error) {
 	core, k := m.Core, m.Spec.Key()
 	meta := consensus.SnapshotMeta{Index: core.LastIndex(), Config: *core.Configuration(), ConfigIndex: core.ConfigIndex()}
 	meta.Term, _ = core.TermOf(meta.Index)
-	s := durable.Written{Patient: patient}
-	if mark := m.Disk.Mark(); mark.Index == m.was.Index {
+	var s durable.Written
+	if mark := m.Disk.Mark(); mark.Index >= m.Snapshot.Index { // no command has followed it
 		s.Mark = durable.IdleMark{Index: meta.Index, Due: mark.Due, Trouble: mark.Trouble}
 	}
 	body := m.Snapshot.Body.Bytes()
@@ -120,9 +117,5 @@ func (b *Batch) writeSnapshot(m *member, patient bool, done func(error)) {
 	if err == nil {
 		s.Writer, err = b.host.Disk.CreateSmall(k, body)
 	}
-	if err != nil {
-		done(err)
-		return
-	}
-	b.host.CommitSnapshot(&residency.Deferred{Key: k, Writer: s.Writer, Header: s.Header(meta, durable.VoteOf(core.HardState()))}, done)
+	return durable.Prepared{Writer: s.Writer, Header: s.Header(meta, durable.VoteOf(core.HardState()))}, err
 }

@@ -36,6 +36,19 @@ const (
 	longestRetry = 10 * time.Second
 )
 
+// moveDue sets when a record is due, 0 for never.
+func (t *Table) moveDue(row *unloadedRow, due int64) {
+	if row.Due == due {
+		return
+	}
+	if row.Due != 0 {
+		duequeue.Remove(&t.agenda.queue, row.ticket)
+	}
+	if row.Due, row.waited = due, false; due != 0 {
+		row.ticket = duequeue.Add(&t.agenda.queue, row.group, due-int64(agendaLead))
+	}
+}
+
 // Listing says whether a start still adds members. Meanwhile none is due. The time of the agenda will be at least latest.
 func (t *Table) Listing(listing bool, latest int64) {
 	t.mu.Lock()

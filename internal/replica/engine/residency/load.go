@@ -15,6 +15,8 @@ type Waiter struct {
 	Folds bool // it only wants a snapshot of the member's tail, and that needs no election
 	Bytes int  // of its command or message
 	Then  func(error)
+	// Messages have waited for the record. The member must get them before anything else happens to it.
+	Messages []Message
 }
 
 // Found is a member as a Waiter has found it.
@@ -33,28 +35,31 @@ func (t *Table) Await(g ident.GroupID, w Waiter, admit func(Found) error) (f Fou
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f.WaitingBytes = t.waitingBytes
-	switch f.Member, f.Stays = (View{t}).Find(g); {
+	row := t.unloaded.row(g)
+	switch f.Member = t.members[g]; {
 	case f.Member != nil:
 		f.Stage = InMemory
-	case t.stuck[g] != nil:
-		f.Stage, f.Call = Stuck, t.stuck[g].call
-	case t.loading[g] != nil:
-		f.Stage = Loading
-	case f.Stays != nil:
-		f.Stage = OnDisk
-	default:
+	case row == nil:
 		f.Stopped = t.stopped[g]
+	default:
+		f.Stage, f.Stays = row.stage, new(t.unloaded.member(row))
+	}
+	if f.Stage == Stuck {
+		f.Call = t.stuck[g].call
 	}
 	if err = admit(f); err != nil || f.Stage == InMemory {
 		return f, false, err
 	}
-	if a := t.appending[g]; a != nil {
-		t.loading[g] = []Waiter{{Then: a.redeliver}}
-		delete(t.appending, g)
+	if messages := t.takeDelayed(g); messages != nil {
+		t.loading[g] = append(t.loading[g], Waiter{Messages: messages, Then: func(error) {}})
 	}
 	t.loading[g] = append(t.loading[g], w)
 	t.waitingBytes += w.Bytes
-	return f, f.Stage == OnDisk && t.writeBack.cancel(g), nil
+	if begin = f.Stage == OnDisk || f.Stage == Writing; begin {
+		delete(t.writing, g)
+		row.become(Loading)
+	}
+	return f, begin, nil
 }
 
 // Called reports whether a call waits for a member.
@@ -75,7 +80,10 @@ func (t *Table) Loading() []ident.GroupID {
 func (t *Table) Loaded(g ident.GroupID, m Member) (*Unloaded, []Waiter) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	u := t.unloaded.get(g)
+	row := t.unloaded.row(g)
+	row.become(InMemory)
+	u := new(t.unloaded.member(row))
+	delete(t.stuck, g)
 	t.setUnloaded(g, nil)
 	t.members[g] = m
 	t.listed(m, true)
@@ -86,12 +94,16 @@ func (t *Table) Loaded(g ident.GroupID, m Member) (*Unloaded, []Waiter) {
 func (t *Table) LoadFailed(g ident.GroupID) []Waiter {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if u := t.unloaded.get(g); u != nil && u.Common.Leads() {
+	if u := t.unloaded.get(g); u != nil {
 		u.Common = new(*u.Common)
-		u.Common.Leader, u.Common.LeaderNode = 0, 0
+		if u.Common.Follows = false; u.Common.Leads() {
+			u.Common.Leader, u.Common.LeaderNode = 0, 0
+		}
 		t.setUnloaded(g, u)
-	} else if u != nil {
-		t.unloaded.change(t.unloaded.row(g), func(c *Common) { c.Follows = false })
+	}
+	if row := t.unloaded.row(g); row != nil && (row.stage == Loading || row.stage == Stuck) { // else the node closes
+		row.become(OnDisk)
+		delete(t.stuck, g)
 	}
 	return t.endWaiting(g)
 }
@@ -100,9 +112,11 @@ func (t *Table) LoadFailed(g ident.GroupID) []Waiter {
 func (t *Table) LoadStuck(g ident.GroupID, l *Load, c watchdog.Call) (waiters []Waiter, resume func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if l.ended.Load() {
+	row := t.unloaded.row(g)
+	if l.ended.Load() || row == nil || row.stage != Loading {
 		return nil, nil
 	}
+	row.become(Stuck)
 	waiters = t.endWaiting(g)
 	t.loading[g], t.stuck[g], l.call = []Waiter{}, l, c
 	return waiters, func() {
@@ -110,6 +124,7 @@ func (t *Table) LoadStuck(g ident.GroupID, l *Load, c watchdog.Call) (waiters []
 		defer t.mu.Unlock()
 		if t.stuck[g] == l {
 			delete(t.stuck, g)
+			t.unloaded.row(g).become(Loading)
 		}
 	}
 }
@@ -123,6 +138,7 @@ func (t *Table) Abandon(g ident.GroupID) (*Unloaded, watchdog.Call) {
 		return nil, watchdog.Call{}
 	}
 	delete(t.stuck, g)
+	t.unloaded.row(g).become(Loading)
 	return t.unloaded.get(g), l.call
 }
 

@@ -14,7 +14,7 @@ type unloadedTable struct {
 	free    []uint32 // places
 	names   nameArena
 	commons interned[Common]
-	nodes   interned[string]
+	nodes   interned[Nodes]
 	origins interned[Origin]
 }
 
@@ -28,7 +28,8 @@ type unloadedRow struct {
 	common, nodes uint32
 	ticket        duequeue.Ticket // in the agenda, if something is due
 	origin        uint16          // one more than its number, 0 for none
-	waited        bool            // for another member to campaign
+	stage         Stage
+	waited        bool // for another member to campaign
 }
 
 // row returns the row of a group, or nil. When it is removed, it gets another group or 0.

@@ -29,7 +29,8 @@ func TestTheUnloadedTableIsLikeAMapAndUsesItsMemoryAgain(t *testing.T) {
 		}
 		letter := string(rune('a' + random.IntN(26)))
 		want[g] = &Unloaded{
-			Numbers{Index: random.Uint64()}, strings.Repeat(letter, random.IntN(longest+1)), letter, &Common{Term: random.Uint64N(groups)}, nil,
+			Numbers{Index: random.Uint64()}, strings.Repeat(letter, random.IntN(longest+1)), Nodes(letter),
+			&Common{Term: random.Uint64N(groups)}, nil,
 		}
 		table.add(g, want[g])
 	}
@@ -98,7 +99,8 @@ func TestTheStagesOfAMember(t *testing.T) {
 	await(Absent, false)
 	table.Add(7, first)
 	await(InMemory, false)
-	if table.Remove(7, first, &Unloaded{Common: &Common{Member: 1, Leader: 1}}, nil); table.Add(7, second) {
+	table.Remove(7, first, &Unloaded{Common: &Common{Member: 1, Leader: 1}})
+	if table.Add(7, second) {
 		t.Fatal("a group has two members")
 	}
 	await(OnDisk, true)

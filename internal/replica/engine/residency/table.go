@@ -1,5 +1,5 @@
-// Package residency knows which members of a node are in memory, and keeps what stays of the others: who waits for their loads, when they have
-// something to do, and their snapshots that are not written yet. It also keeps the bound on the members' memory.
+// Package residency knows which members of a node are in memory, and keeps the records of the others: where their logs
+// end, who waits for their loads, and when they have something to do. It also keeps the limit on the members' memory.
 //
 // Any goroutine may use a Table and a Memory. No method waits for a disk. The caller does the loading and unloading, and reports each step.
 package residency
@@ -11,21 +11,6 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
-)
-
-// A Stage says where a member is.
-//
-//	Absent ⇄ InMemory → OnDisk ⇄ Loading ⇄ Stuck
-//	             ↑__________________↓
-type Stage uint8
-
-const (
-	Absent Stage = iota // the node has no member of the group
-	InMemory
-	OnDisk  // only an Unloaded is in memory, and perhaps a Deferred snapshot
-	Loading // like OnDisk, and callers wait for it
-	Stuck   // the program does not return from its load, so nobody waits
 )
 
 // A Member is the caller's pointer to a member that is in memory. The table never looks into it.
@@ -47,17 +32,16 @@ type Table struct {
 	stuck        map[ident.GroupID]*Load
 	waitingBytes int
 	agenda       agenda
-	writeBack    writeBack
-	appending    map[ident.GroupID]*Append
-	tails        atomic.Int64 // how many unloaded members have one
-	sweepAt      int          // see Sweep
-	sweepDue     float64
+	writing      map[ident.GroupID]*Write
+	delayed      map[ident.GroupID][]Message // of records that are Writing or Folding
+	tails        atomic.Int64                // see Tails
+	tailBytes    atomic.Int64
 }
 
 // Init must be the first call. Once closed is true, nothing begins any more. Both functions are called while the table is locked.
 func (t *Table) Init(closed func() bool, listed func(m Member, inMemory bool)) {
-	t.closed, t.listed, t.writeBack.waiting = closed, listed, newWriteBackTree()
-	t.appending = make(map[ident.GroupID]*Append)
+	t.closed, t.listed = closed, listed
+	t.writing, t.delayed = make(map[ident.GroupID]*Write), make(map[ident.GroupID][]Message)
 	t.members, t.troubled = make(map[ident.GroupID]Member), make(map[ident.GroupID]struct{})
 	t.loading, t.stuck = make(map[ident.GroupID][]Waiter), make(map[ident.GroupID]*Load)
 }
@@ -153,8 +137,8 @@ func (t *Table) AddUnloaded(g ident.GroupID, u *Unloaded) {
 	t.setUnloaded(g, u)
 }
 
-// Remove takes a member out of the memory, if it is there. u is what stays of it, nil if it is destroyed. deferred may be nil.
-func (t *Table) Remove(g ident.GroupID, m Member, u *Unloaded, deferred *Deferred) {
+// Remove takes a member out of the memory, if it is there. u is what stays of it, nil if it is destroyed.
+func (t *Table) Remove(g ident.GroupID, m Member, u *Unloaded) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.members[g] != m {
@@ -167,9 +151,7 @@ func (t *Table) Remove(g ident.GroupID, m Member, u *Unloaded, deferred *Deferre
 		maps.Copy(smaller, t.members)
 		t.members, t.left = smaller, 0
 	}
-	if t.setUnloaded(g, u); deferred != nil {
-		t.writeBack.add(deferred)
-	}
+	t.setUnloaded(g, u)
 }
 
 // ForgetOrigin makes the next load of a member read its record.
@@ -182,32 +164,29 @@ func (t *Table) ForgetOrigin(g ident.GroupID) {
 	}
 }
 
-// setUnloaded changes what stays of a member in memory while it is unloaded, nil if it is loaded. The caller holds t.mu.
+// setUnloaded replaces the record of a member, and keeps its stage. u is nil if the member is loaded. The caller holds
+// t.mu.
 func (t *Table) setUnloaded(g ident.GroupID, u *Unloaded) {
+	stage := OnDisk
 	if was := t.unloaded.row(g); was != nil {
 		if t.unloaded.commonOf(was).Serves() {
 			t.leaders--
 		}
-		if was.Tail > 0 {
-			t.tails.Add(-1)
-		}
-		if was.Due != 0 {
-			duequeue.Remove(&t.agenda.queue, was.ticket)
-		}
+		stage = was.stage
+		t.countTail(was.Tail, 0)
+		t.moveDue(was, 0)
 		t.unloaded.remove(was)
 		delete(t.troubled, g)
 	}
 	if u == nil {
 		return
 	}
-	if row := t.unloaded.add(g, u); u.Due != 0 {
-		row.ticket = duequeue.Add(&t.agenda.queue, g, u.Due-int64(agendaLead))
-	}
+	row := t.unloaded.add(g, u)
+	row.stage, row.Due = stage, 0
+	t.moveDue(row, u.Due)
+	t.countTail(0, u.Tail)
 	if u.Common.Serves() {
 		t.leaders++
-	}
-	if u.Tail > 0 {
-		t.tails.Add(1)
 	}
 	if u.Common.TimerTrouble != nil {
 		t.troubled[g] = struct{}{}

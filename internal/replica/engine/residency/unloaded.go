@@ -4,19 +4,22 @@ import (
 	"encoding/binary"
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
-// Unloaded is what stays of a member in memory. It is a copy from the Table, with which it shares Common and Origin: they must not be changed.
+// Unloaded is the part of a record that is in memory. It is a copy from the Table, with which it shares Common and
+// Origin: they must not be changed.
 type Unloaded struct {
 	Numbers
 	Name   string
-	Nodes  string // of the configuration, see NodesOf
+	Nodes  Nodes
 	Common *Common
 	Origin *Origin // nil if only the record has it, or if that has more
 }
@@ -31,9 +34,20 @@ type Numbers struct {
 	Created     int64  // as in the Spec, if there is an origin
 	LeftAt      uint32 // Memory.UnloadedEarly then
 	Timers      uint16 // see CountTimers
-	Tail        uint8  // the size of the entries behind its idle mark, see maxTail
+	Tail        uint8  // the size of the entries behind the snapshot of a small object, see MaxTail
 	Open        uint8  // how many of these entries come after Index
+	Work        Work
 }
+
+// Work says whether the group of a record has something to do before it is due.
+type Work uint8
+
+const (
+	NoWork      Work = iota
+	HasEffects       // the record is due, but waits while its leader runs
+	HasErrands       // likewise, and messages or transactions are pending too
+	WorkUnknown      // the leader has not yet said what follows from the last entries
+)
 
 // Last returns the index of the last entry.
 func (n *Numbers) Last() uint64 { return n.Index + uint64(n.Open) }
@@ -44,6 +58,7 @@ type Common struct {
 	Member     ident.MemberID
 	Term       uint64
 	Vote       consensus.MemberID // in that term; known only if it Follows
+	LastTerm   uint64             // of the last entry; known only if it Follows
 	Promise    uint64             // see consensus.Core.PromiseTicks; known only if it Follows
 	Leader     consensus.MemberID // of the term, 0 if the group has to elect one
 	LeaderNode ident.NodeID
@@ -53,7 +68,7 @@ type Common struct {
 	Leases     bool // the group uses leases; known only if the member was loaded before
 	LeaseOver  bool // see consensus.Rested
 	Unlogged   bool // the snapshot has everything. The log may still be there, because its deletion is not written yet
-	Follows    bool // it may take messages of its leader without a load, see Table.Follow
+	Follows    bool // as a follower, it may take messages without a load, see Table.Step
 	// TimerTrouble is nil unless timers are failing or have failed. Only such a member has a Common of its own.
 	TimerTrouble *timers.Trouble
 	// LeaderBeforeStart decides only who reports that trouble. LeaderBoot then belongs to it, see durable.TimerTrouble.
@@ -95,25 +110,53 @@ func (u *Unloaded) AppendOthers(nodes []ident.NodeID, except ident.NodeID) []ide
 	return nodes
 }
 
-// NodesOf encodes the nodes of a configuration, nine bytes for each: the node, and 1 if its member votes. Most groups share theirs with
-// others.
-func NodesOf(c *consensus.Configuration) string {
-	b := make([]byte, 0, 64)
+// Nodes is an encoded configuration, which most groups share with others. For each member it has the node, the ID, and
+// 1 if the member votes.
+type Nodes string
+
+const nodeBytes = 8 + 8 + 1
+
+// NodesOf encodes a configuration.
+func NodesOf(c *consensus.Configuration) Nodes {
+	b := make([]byte, 0, 5*nodeBytes)
 	for _, m := range c.All() {
-		b = binary.LittleEndian.AppendUint64(b, m.Node)
-		if c.IsVoter(m.ID) {
-			b = append(b, 1)
-		} else {
-			b = append(b, 0)
+		b = appendNode(b, m, c.IsVoter(m.ID))
+	}
+	return Nodes(b)
+}
+
+func appendNode(b []byte, m consensus.Member, votes bool) []byte {
+	b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, m.Node), uint64(m.ID))
+	return append(b, binfmt.ByteOf(votes))
+}
+
+func (n Nodes) first() ident.NodeID { return ident.NodeID(binary.LittleEndian.Uint64([]byte(n[:8]))) }
+
+// HasVoter reports whether a member votes, and is on a node.
+func (n Nodes) HasVoter(id consensus.MemberID, node ident.NodeID) bool {
+	wanted := appendNode(make([]byte, 0, nodeBytes), consensus.Member{ID: id, Node: uint64(node)}, true)
+	for ; n != ""; n = n[nodeBytes:] {
+		if string(n[:nodeBytes]) == string(wanted) {
+			return true
 		}
 	}
-	return string(b)
+	return false
+}
+
+// Among returns the nodes that are also in a list.
+func (n Nodes) Among(list []ident.NodeID) (found []uint64) {
+	for ; n != "" && len(list) > 0; n = n[nodeBytes:] {
+		if slices.Contains(list, n.first()) {
+			found = append(found, uint64(n.first()))
+		}
+	}
+	return found
 }
 
 // AllNodes returns the nodes of the configuration, and whether the member there votes.
 func (u *Unloaded) AllNodes() iter.Seq2[ident.NodeID, bool] {
 	return func(yield func(ident.NodeID, bool) bool) {
-		for b := u.Nodes; b != "" && yield(ident.NodeID(binary.LittleEndian.Uint64([]byte(b[:8]))), b[8] == 1); b = b[9:] {
+		for n := u.Nodes; n != "" && yield(n.first(), n[nodeBytes-1] == 1); n = n[nodeBytes:] {
 		}
 	}
 }

@@ -5,10 +5,13 @@
 package resting
 
 import (
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
 // Node is what this package needs of a node.
@@ -17,4 +20,21 @@ type Node struct {
 	Disk  *durable.Disk
 	Peers *liveness.Peers
 	Add   func(ident.GroupID, *residency.Unloaded) // see residency.Table.AddUnloaded
+	// Objects has the names of the types whose groups are objects.
+	Objects map[string]bool
+}
+
+// mayFollow reports whether the record of a member that was not loaded yet may take messages. Only a core knows what a
+// member with a lease has promised.
+func (n *Node) mayFollow(typeName string, s *store.Snapshot, c *consensus.Configuration, lease durable.Lease) bool {
+	return n.Objects[typeName] && s.Size <= durable.LongSnapshot && !c.Joint() && lease == durable.Lease{}
+}
+
+// firstLease returns the lease of an encoded group.Config, and the longest one if that cannot be read.
+func firstLease(config []byte) durable.Lease {
+	c, err := rsm.DecodeConfig(config)
+	if err != nil {
+		return durable.LongestLease
+	}
+	return durable.LeaseOf(c)
 }

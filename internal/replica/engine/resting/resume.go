@@ -25,7 +25,8 @@ type Resumer struct {
 
 	types   map[string]restingType
 	configs map[string]knownConfig
-	latest  int64 // time of any group: the clocks may have been set back
+	leases  map[string]durable.Lease // by the encoded settings
+	latest  int64                    // time of any group: the clocks may have been set back
 
 	stays  residency.Unloaded // this and common are used again for each member
 	common residency.Common
@@ -38,6 +39,7 @@ func (n *Node) NewResumer(
 	return &Resumer{
 		node: n, declared: types, hooks: hooks, deaths: deaths,
 		types: make(map[string]restingType), configs: make(map[string]knownConfig),
+		leases: make(map[string]durable.Lease),
 	}
 }
 
@@ -50,7 +52,8 @@ type restingType struct {
 }
 
 type knownConfig struct {
-	nodes  string
+	consensus.Configuration
+	nodes  residency.Nodes
 	others []ident.NodeID
 }
 
@@ -75,24 +78,19 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		}
 		w.types[r.Type] = typ
 	}
-	mark := durable.NewerMark(durable.IdleMark{Index: r.Idle, Due: r.Due, Trouble: r.Trouble}, s)
-	if !typ.mayRest || typ.removeAfter != 0 && mark.Due.Time == 0 { // the build that wrote the mark had no RemoveAfter
-		return false
-	}
 	logged, ok := wal.Recovered{}, hasLog
 	if ok {
 		logged, ok = n.Disk.Log.Load(durable.LogKey(stored.Key))
 	}
 	if !ok {
-		logged.State.Term, logged.Last = s.VoteTerm, s.Index
+		logged = wal.Recovered{State: wal.State{Term: s.VoteTerm, Vote: s.Vote}, Base: s.Index, Last: s.Index}
 	}
-	tail, short := residency.TailOf(mark.Index, logged.Last)
-	idleToTheEnd := logged.Last == mark.Index || short && logged.State.Idle
-	if !idleToTheEnd || mark.Index < s.Index || logged.Base > s.Index { // as after a rollback of node.db
+	mark, inLog := markAtEnd(&r, s, &logged)
+	if mark.Index == 0 || !typ.mayRest {
 		return false
 	}
-	if logged.Last > s.Index && logged.State.Commit < logged.Last {
-		return false // reload would apply them. Release 2 also recorded members as idle whose last entries were not committed
+	if typ.removeAfter != 0 && mark.Due.Time == 0 { // the build that wrote the mark had no RemoveAfter
+		return false
 	}
 	config, known := w.configs[string(s.Config)]
 	if !known {
@@ -100,20 +98,66 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		if err != nil {
 			return false
 		}
-		config = knownConfig{residency.NodesOf(&decoded), routes.Others(&decoded, n.ID)}
+		config = knownConfig{decoded, residency.NodesOf(&decoded), routes.Others(&decoded, n.ID)}
 		w.configs[string(s.Config)] = config
 	}
 	n.Peers.Count(config.others, nil, n.Disk.Exec.Monotonic)
 	w.latest = max(w.latest, mark.Due.Time)
 	numbers := residency.Numbers{
 		Index: logged.Last, ConfigIndex: s.ConfigIndex, Size: s.Size, Due: applier.DueAfterStart(mark.Due, typ.removeAfter), Timers: residency.CountTimers(int64(mark.Due.Timers)),
-		Tail: tail,
 	}
-	w.common = residency.Common{Type: r.Type, Member: r.Member, Term: logged.State.Term, Unlogged: !ok}
+	w.common = residency.Common{
+		Type: r.Type, Member: r.Member, Term: logged.State.Term,
+		Vote: consensus.MemberID(logged.State.Vote), Unlogged: !ok,
+	}
+	switch {
+	case inLog:
+		w.common.LastTerm, numbers.Tail = logged.State.Term, residency.TailOf(logged.Last-logged.Base, 0)
+	case logged.Base == logged.Last && s.Term <= logged.State.Term:
+		w.common.LastTerm = s.Term
+	}
+	if w.common.LastTerm != 0 && mark.Trouble == nil {
+		w.common.Follows = n.mayFollow(r.Type, s, &config.Configuration, w.leaseOf(&r))
+	}
 	if t := mark.Trouble; t != nil {
 		w.common.TimerTrouble, w.common.LeaderBeforeStart, w.common.LeaderBoot = &t.Timers, t.Leader, t.Boot
 	}
 	w.stays = residency.Unloaded{Numbers: numbers, Name: r.Name, Nodes: config.nodes, Common: &w.common}
 	n.Add(r.Group, &w.stays)
 	return true
+}
+
+// markAtEnd returns the mark that is true at the end of a member's log. Its Index is 0 if there is none. inLog says
+// that the log has it, and then the last entry is of the member's present term.
+func markAtEnd(r *durable.Summary, s *store.Snapshot, logged *wal.Recovered) (mark durable.IdleMark, inLog bool) {
+	if logged.Base > s.Index || logged.Last < s.Index { // as after a rollback of node.db
+		return durable.IdleMark{}, false
+	}
+	if logged.Last > s.Index && logged.State.Commit < logged.Last {
+		// A load would apply them. Release 2 also marked members whose last entries were not committed.
+		return durable.IdleMark{}, false
+	}
+	stored := durable.NewerMark(durable.IdleMark{Index: r.Idle, Due: r.Due, Trouble: r.Trouble}, s).IdleMark
+	switch own := durable.MarkInLog(logged); {
+	case own.Index != 0 && (stored.Index != logged.Last || stored.Trouble == nil):
+		return own, true
+	case stored.Index == logged.Last:
+		return stored, false
+	case logged.State.Idle && stored.Index >= s.Index && stored.Index < logged.Last:
+		return stored, true
+	}
+	return durable.IdleMark{}, false
+}
+
+// leaseOf returns the lease with which a member's core would start.
+func (w *Resumer) leaseOf(r *durable.Summary) durable.Lease {
+	if r.Lease != nil {
+		return *r.Lease
+	}
+	lease, known := w.leases[string(r.Config)]
+	if !known {
+		lease = firstLease(r.Config)
+		w.leases[string(r.Config)] = lease
+	}
+	return lease
 }

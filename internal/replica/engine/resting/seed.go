@@ -64,7 +64,9 @@ func (n *Node) Plant(spec *durable.Spec, seed *Seed) bool {
 		Numbers: residency.Numbers{Index: s.Index, ConfigIndex: s.ConfigIndex, Size: int64(len(seed.Body)), Due: seed.Due, Timers: seed.Timers, Created: spec.Created},
 		Name:    spec.Name, Nodes: residency.NodesOf(&config), Origin: residency.OriginOf(spec),
 		Common: &residency.Common{
-			Type: spec.Type, Member: spec.Member, Term: s.Term, Unlogged: true, TimerTrouble: seed.TimerTrouble,
+			Type: spec.Type, Member: spec.Member, Term: s.Term, LastTerm: s.Term, Unlogged: true,
+			TimerTrouble: seed.TimerTrouble,
+			Follows:      seed.TimerTrouble == nil && n.mayFollow(spec.Type, &s, &config, firstLease(spec.Config)),
 		},
 	})
 	return true

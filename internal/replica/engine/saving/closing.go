@@ -5,15 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
-	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
 // Closing counts the snapshots of a host that is being closed. Set either Over or Step before the first one.
@@ -28,7 +25,7 @@ type Closing struct {
 }
 
 // NewClosing returns a Closing without snapshots.
-func NewClosing() *Closing { return &Closing{done: make(chan error, MaxLarge*savingShares)} }
+func NewClosing() *Closing { return &Closing{done: make(chan error, MaxLarge)} }
 
 // LackDisk notes that the disk takes no more snapshots.
 func (s *Closing) LackDisk() { s.ended = "the disk is full or has failed" }
@@ -41,32 +38,6 @@ func (s *Closing) SaveLoaded(a *applier.Applier) {
 		s.unsaved++
 	case s.Begin(MaxLarge):
 		a.Snapshots.SaveApplied(s.Done)
-	}
-}
-
-// SaveDeferred writes all deferred snapshots of a host whose event loops have ended, and deletes the logs that they replace.
-func (s *Closing) SaveDeferred(saver *Saver, all []*residency.Deferred, log *wal.Log, submit func(*wal.Batch) error) {
-	saved := make([]atomic.Bool, len(all))
-	for i, d := range all {
-		if s.Begin(cap(s.done)) {
-			saver.CommitDeferred(d, func(err error) {
-				saved[i].Store(err == nil)
-				s.done <- err
-			})
-		}
-	}
-	s.wait(0)
-	if len(all) == 0 || s.ended != "" {
-		return
-	}
-	b := log.NewBatch()
-	for i, d := range all {
-		if saved[i].Load() {
-			b.Delete(durable.LogKey(d.Key))
-		}
-	}
-	if submit(b) != nil { // then each log stays until its member is unloaded again
-		b.Discard()
 	}
 }
 
@@ -116,12 +87,12 @@ func (s *Closing) wait(most int) {
 	}
 }
 
-// UnloadedWithLog returns the groups whose members were unloaded with entries behind their snapshots, and have no deferred one.
+// UnloadedWithLog returns the groups whose members were unloaded with entries behind their snapshots.
 func UnloadedWithLog(members *residency.Table, snapshots store.Store) (groups []ident.GroupID) {
 	logged := make(map[store.Key]uint64)
 	v := members.View()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
-		if !c.Unlogged && n.Tail == 0 && !v.HasDeferred(g) { // only objects have tails
+		if !c.Unlogged && n.Tail == 0 { // only objects have tails
 			logged[store.Key{Group: g, Member: c.Member}] = n.Index
 		}
 	})

@@ -10,9 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
-	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
 // MaxLarge is how many members of a node with large states may wait for the snapshot before they are unloaded. Each of
@@ -25,10 +23,9 @@ const (
 
 // A Saver writes what sleeping members need on the disk before they are unloaded, and limits how many wait for that. Any goroutine may use it.
 type Saver struct {
-	Workers     *workers.Pool
-	Manual      bool           // no goroutines are started
-	shares      atomic.Int64   // of the members that wait
-	writingBack sync.WaitGroup // see CommitDeferred
+	Workers *workers.Pool
+	Manual  bool         // no goroutines are started
+	shares  atomic.Int64 // of the members that wait
 }
 
 // HasRoom reports whether another member may wait for a write.
@@ -66,23 +63,3 @@ func (s *Saver) SaveLast(sn *applier.Snapshots) {
 	var once sync.Once
 	sn.WantSnapshot(func(error) { once.Do(func() { s.shares.Add(-shares) }) })
 }
-
-// CommitDeferred makes a snapshot durable. done must not block. Wait waits for it.
-func (s *Saver) CommitDeferred(d *residency.Deferred, done func(error)) {
-	s.writingBack.Add(1)
-	ended := func(err error) {
-		defer s.writingBack.Done()
-		if err != nil {
-			d.Writer.Abort()
-		}
-		done(err)
-	}
-	if w, queues := d.Writer.(store.QueuingWriter); queues && !s.Manual {
-		w.CommitThen(d.Header, ended)
-	} else {
-		ended(d.Writer.Commit(d.Header))
-	}
-}
-
-// Wait returns when all calls of CommitDeferred have ended.
-func (s *Saver) Wait() { s.writingBack.Wait() }

@@ -3,6 +3,8 @@ package engine
 import (
 	"context"
 	"errors"
+	"io"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,15 +14,17 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
-	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // sleepyObject is an object on three nodes, which node 1 leads and which is unloaded after each call. It has a timer in an hour.
 type sleepyObject struct {
 	*cluster
-	sum int
+	sum       int
+	mailWorks chan struct{} // the effect of the command "send" hangs until this is closed
+	attempts  atomic.Int64  // of that effect
 }
 
 func newSleepyObject(t *testing.T) *sleepyObject {
@@ -33,6 +37,7 @@ func newCrampedObject(t *testing.T) *sleepyObject {
 }
 
 func newObjectWith(t *testing.T, config group.Config, memory int64) *sleepyObject {
+	o := &sleepyObject{mailWorks: make(chan struct{})}
 	d := group.DefineObject("tally", func() *int { return new(int) })
 	step := group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
 	for name, after := range map[string]time.Duration{"soon": 5 * time.Minute, "hour": time.Hour, "later": 2 * time.Hour} {
@@ -41,8 +46,21 @@ func newObjectWith(t *testing.T, config group.Config, memory int64) *sleepyObjec
 			return *n, step.Schedule(m, "", m.Time.Add(after))
 		})
 	}
+	mail := group.Effect(d, "mail", func(ctx context.Context, _ group.Caller, _ string, _ group.None) error {
+		o.attempts.Add(1)
+		select {
+		case <-o.mailWorks:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+	group.CommandWithMeta(d, "send", func(m group.Meta, n *int, _ group.None) (int, error) {
+		*n++
+		return *n, mail.Do(m, "", group.None{})
+	})
 	group.Query(d, "get", func(n *int, _ group.None) (int, error) { return *n, nil })
-	o := &sleepyObject{cluster: newCluster(t, 3, d)}
+	o.cluster = newCluster(t, 3, d)
 	if o.memory = memory; memory > 0 {
 		for id := range ident.NodeID(3) {
 			o.stop(id + 1)
@@ -55,7 +73,7 @@ func newObjectWith(t *testing.T, config group.Config, memory int64) *sleepyObjec
 		o.call("hour")
 		o.awaitUnloaded(g1, 1, 2, 3)
 		_, u := o.host(2).find(g1)
-		return u != nil && u.Common.Follows
+		return u != nil && u.Common.Follows && u.Work == residency.NoWork && o.counts(2).Tails == 1
 	})
 	return o
 }
@@ -70,7 +88,7 @@ func (o *sleepyObject) call(name string) {
 
 func (o *sleepyObject) counts(id ident.NodeID) MemberCounts { return o.host(id).Reports.MemberCounts() }
 
-// growTails calls the object until both followers have taken the call without a load. A check of the checksums may load them.
+// growTails calls the object until both followers have taken the call without a load.
 func (o *sleepyObject) growTails(name string) {
 	o.t.Helper()
 	o.eventually("both followers have a tail", func() bool {
@@ -79,6 +97,47 @@ func (o *sleepyObject) growTails(name string) {
 		o.awaitUnloaded(g1, 1, 2, 3)
 		return o.counts(2).Tails+o.counts(3).Tails == 2 && o.counts(2).Loads+o.counts(3).Loads == loads
 	})
+	o.awaitWork(residency.NoWork, 2, 3)
+}
+
+// awaitWork waits until some nodes have records that end where the leader's log does, and know what follows from it.
+func (o *sleepyObject) awaitWork(want residency.Work, nodes ...ident.NodeID) {
+	o.t.Helper()
+	for _, id := range nodes {
+		o.eventually("the record has the outlook", func() bool {
+			_, u := o.host(id).find(g1)
+			if u == nil || u.Work != want || u.Common.LeaderNode == 0 {
+				return false
+			}
+			return u.Index == o.host(u.Common.LeaderNode).Directory.LogEnd(o.t.Context(), g1).Last
+		})
+	}
+}
+
+// inBubble runs a test in virtual time, so that no record is loaded only because the machine is slow.
+func inBubble(t *testing.T, test func(*testing.T)) {
+	t.Parallel()
+	start := time.Now().Add(time.Hour)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(start)) // see memnet.PrepareBubble
+		test(t)
+	})
+}
+
+// withoutLoads fails if some nodes load a member during f.
+func (o *sleepyObject) withoutLoads(f func(), nodes ...ident.NodeID) {
+	o.t.Helper()
+	loads := func() (sum int64) {
+		for _, id := range nodes {
+			sum += o.counts(id).Loads
+		}
+		return sum
+	}
+	before := loads()
+	f()
+	if more := loads() - before; more != 0 {
+		o.t.Fatalf("nodes %v have loaded %d members", nodes, more)
+	}
 }
 
 func (o *sleepyObject) wantLocal(id ident.NodeID) {
@@ -90,7 +149,10 @@ func (o *sleepyObject) wantLocal(id ident.NodeID) {
 }
 
 func TestHazard293_UnloadedFollowersTakeCommandsAndQueries(t *testing.T) {
-	t.Parallel()
+	inBubble(t, takeCommandsAndQueries)
+}
+
+func takeCommandsAndQueries(t *testing.T) {
 	o := newSleepyObject(t)
 	o.growTails("step")
 	o.growTails("later")
@@ -105,10 +167,10 @@ func TestHazard293_UnloadedFollowersTakeCommandsAndQueries(t *testing.T) {
 	}
 	o.wantLocal(2)
 	o.eventually("a snapshot replaces the tail", func() bool { return o.counts(2).Tails == 0 && !o.hasLog(2, g1) })
-	for range 12 {
+	for range residency.MaxTail + 2 {
 		o.call("step")
 		s, err := o.host(3).Directory.Status(ctx, g1)
-		if err == nil && s.Info.Unloaded && s.Core.Last > s.Core.Snapshot+4 {
+		if err == nil && s.Info.Unloaded && s.Core.Last > s.Core.Snapshot+residency.MaxTail {
 			t.Fatalf("the tail goes from %d to %d", s.Core.Snapshot, s.Core.Last)
 		}
 		o.awaitUnloaded(g1, 1, 2, 3)
@@ -133,20 +195,108 @@ func TestHazard293_TailsSurviveTheLeaderAndARestart(t *testing.T) {
 	}
 }
 
-// Only the followers are left to fire a timer that the last command has moved forward.
-func TestHazard294_AnEarlierTimerLoadsTheFollowers(t *testing.T) {
-	t.Parallel()
-	o := newSleepyObject(t)
-	for range 3 { // a check of the checksums may hide it once
-		o.call("hour")
-		o.awaitUnloaded(g1, 1, 2, 3)
-		o.growTails("step")
-		o.call("soon")
-		o.awaitUnloaded(g1, 1, 2, 3)
-		if _, u := o.host(2).find(g1); u == nil || time.Until(time.Unix(0, u.Due)) > 10*time.Minute {
-			t.Fatalf("the follower does not know of the timer: %+v", u)
-		}
+// Only the followers may be left to fire a timer that the last command has moved forward, also after they restart.
+func TestHazard294_RecordsLearnOfAnEarlierTimer(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newSleepyObject(t)
+		o.growTails("hour")
+		o.growTails("soon")
+		o.wantDueSoon(2)
+		o.stop(2)
+		o.start(2)
+		o.wantDueSoon(2)
+		o.stop(1)
+		time.Sleep(6 * time.Minute)
+		o.sum++
+		o.wantLocal(3)
+	})
+}
+
+func (o *sleepyObject) wantDueSoon(id ident.NodeID) {
+	o.t.Helper()
+	if _, u := o.host(id).find(g1); u == nil || u.Due == 0 || time.Until(time.Unix(0, u.Due)) > 10*time.Minute {
+		o.t.Fatalf("node %d has no record that knows of the timer: %+v", id, u)
 	}
+}
+
+// A pending effect keeps only the leader in memory. If that is lost, nobody has to call the object.
+func TestHazard294_RecordsTakeOverAPendingEffect(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		for _, restart := range []bool{false, true} {
+			o := newSleepyObject(t)
+			o.growTails("step")
+			o.withoutLoads(func() {
+				o.call("send")
+				o.awaitWork(residency.HasEffects, 2, 3)
+				time.Sleep(20 * time.Second)
+			}, 2, 3)
+			if restart {
+				o.stop(2)
+				o.stop(3)
+			}
+			o.stop(1)
+			attempts := o.attempts.Load()
+			if restart {
+				o.start(2)
+				o.start(3)
+			}
+			time.Sleep(4 * time.Second)
+			if o.attempts.Load() == attempts {
+				t.Errorf("restart %t: no other leader has run the effect", restart)
+			}
+			close(o.mailWorks)
+			o.awaitUnloaded(g1, 2, 3)
+		}
+	})
+}
+
+func TestHazard293_ARecordVotesAndFollowsTheNewLeader(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		for _, restart := range []bool{false, true} {
+			o := newSleepyObject(t)
+			o.growTails("step")
+			o.stop(1)
+			if restart {
+				o.stop(3)
+				o.start(3)
+			}
+			time.Sleep(3 * time.Second)
+			o.withoutLoads(func() {
+				o.sum++
+				o.commandAt(2, g1, behavingCommand("step"))
+				o.awaitWork(residency.NoWork, 3)
+			}, 3)
+			info, _ := o.host(3).Directory.Info(g1)
+			logged, _ := o.nodes[3].log.Load(wal.Member{Group: uint64(g1), ID: uint64(info.Member)})
+			if info.Leader != 2 || logged.State.Vote != 2 || logged.State.Term != info.Term {
+				t.Errorf("the record shows %+v, and its log has %+v", info, logged.State)
+			}
+			if behind := o.host(3).Health.behind.Of(g1); !restart && len(behind) != 1 {
+				t.Errorf("the record has noted %v as behind, want node 1", behind)
+			}
+			o.wantLocal(3)
+		}
+	})
+}
+
+func TestARecordGivesItsStateWithoutALoad(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newSleepyObject(t)
+		o.growTails("later")
+		read := func(id ident.NodeID) string {
+			_, state, err := o.host(id).Snapshots.OpenState(t.Context(), g1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer state.Close()
+			return string(must[[]byte](t)(io.ReadAll(state)))
+		}
+		o.withoutLoads(func() {
+			if read(2) != read(1) {
+				t.Error("the folded state differs from the leader's snapshot")
+			}
+		}, 2)
+	})
 }
 
 func TestHazard293_AFollowerAsksForACommitThatItMissed(t *testing.T) {
@@ -186,26 +336,40 @@ func TestHazard293_ALeaderWithoutMemoryLeavesWithATail(t *testing.T) {
 	o.wantLocal(1)
 }
 
-// A start knows only the timer in the stored mark, so a leader must not leave an earlier one in its tail.
-func TestHazard294_AnEarlierTimerMakesTheLeaderTakeASnapshot(t *testing.T) {
-	integration.Only(t)
-	t.Parallel()
-	o := newCrampedObject(t)
-	for range 3 { // a full tail or a check of the checksums may hide it once
-		o.call("hour")
-		o.awaitUnloaded(g1, 1, 2, 3)
-		o.eventually("the snapshot has the late timer", func() bool {
-			o.call("step")
+func TestHazard294_ALeaderLogsAnEarlierTimerWithItsTail(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newCrampedObject(t)
+		o.eventually("the leader has a tail", func() bool {
+			o.call("hour")
 			o.awaitUnloaded(g1, 1, 2, 3)
-			return o.counts(1).Tails == 0
+			o.call("soon")
+			o.awaitUnloaded(g1, 1, 2, 3)
+			return o.counts(1).Tails == 1
 		})
-		o.eventually("the snapshot is durable", func() bool { return !o.hasLog(1, g1) })
-		o.call("soon")
-		o.awaitUnloaded(g1, 1, 2, 3)
-		if o.counts(1).Tails != 0 {
-			t.Fatal("the leader has left the earlier timer in its tail")
+		o.stop(1)
+		o.start(1)
+		o.wantDueSoon(1)
+	})
+}
+
+// Nothing marks a member at a crash, so it must have done that before.
+func TestAStartLeavesAnObjectOnDiskThatSleptInMemory(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newObjectWith(t, group.Config{ElectionTimeout: time.Second, UnloadAfter: 20 * time.Second}, 0)
+		o.call("step")
+		time.Sleep(5 * time.Second)
+		info, _ := o.host(1).Directory.Info(g1)
+		logged, _ := o.nodes[1].log.Load(wal.Member{Group: uint64(g1), ID: uint64(info.Member)})
+		if info.Unloaded || durable.MarkInLog(&logged).Index == 0 {
+			t.Fatalf("the leader is %+v, and its log has %+v", info, logged)
 		}
-	}
+		o.stop(1)
+		o.start(1)
+		if c := o.counts(1); c.Unloaded != 1 {
+			t.Errorf("the start has loaded the member: %+v", c)
+		}
+		o.wantLocal(1)
+	})
 }
 
 // Followers that have waited for a commit in vain would otherwise wait for another election timeout, which is a minute here.
@@ -247,19 +411,6 @@ func loseLeaderBeforeCommit(t *testing.T, deaf consensus.MemberID) {
 	}
 }
 
-func TestTailsAreFoldedWhenTheyNeedTooMuchMemory(t *testing.T) {
-	t.Parallel()
-	o := newSleepyObject(t)
-	o.growTails("step")
-	o.stop(2)
-	o.stop(1) // it needs no leader
-	o.stop(3)
-	o.memory = 1
-	o.start(2)
-	o.eventually("a snapshot replaces the tail", func() bool { return o.counts(2).Tails == 0 && !o.hasLog(2, g1) })
-	o.wantLocal(2)
-}
-
 func TestHazard293_AStartNoticesATailThatDoesNotContinueTheSnapshot(t *testing.T) {
 	t.Parallel()
 	o := newSleepyObject(t)
@@ -272,7 +423,8 @@ func TestHazard293_AStartNoticesATailThatDoesNotContinueTheSnapshot(t *testing.T
 	}
 	log := must[*wal.Log](t)(wal.Open("wal", wal.Options{FS: o.nodes[2].fs, SegmentBytes: 1 << 20, Checkpoints: o.nodes[2].store}))
 	b := log.NewBatch()
-	b.Reset(durable.LogKey(key), s.Index+2, s.Term, wal.State{Term: s.Term, Commit: s.Index + 2, Idle: true})
+	state := wal.State{Term: s.Term, Commit: s.Index + 2, Mark: wal.Mark{Set: true}}
+	b.Reset(durable.LogKey(key), s.Index+2, s.Term, state)
 	if err := errors.Join(log.Submit(b, true, nil), log.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,92 @@
+package engine
+
+import (
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
+	"github.com/raftfleet/raftfleet/internal/storage/wal"
+)
+
+// A record cannot see what its entries mean. So a loaded member sums up its state in a records.Outlook: a leader for
+// its followers, and each member for the record that it leaves behind and for the next start.
+
+// hasOutlooks reports whether the group is an object whose members know outlooks.
+func (m *member) hasOutlooks() bool {
+	return m.applier.IsObject() && feature.Outlooks.In(m.applier.Rules())
+}
+
+// outlook describes the state at the end of the log. It is Unknown until that is applied.
+func (m *member) outlook() records.Outlook {
+	a, last := &m.applier, m.core.LastIndex()
+	if m.appliedAt != last || !m.hasOutlooks() {
+		return records.Outlook{}
+	}
+	mark := a.MarkAt(last)
+	switch {
+	case !m.fitsRecord() || mark.Index == 0:
+		return records.Outlook{Kind: records.Unusual}
+	case a.Ledger().Errands:
+		return records.Outlook{Kind: records.Owing}
+	case a.Leadership.HasEffects():
+		return records.Outlook{Kind: records.Busy}
+	}
+	return records.Outlook{Kind: records.Idle, At: a.NextDue(), Mark: mark.Due}
+}
+
+// fitsRecord reports whether the member is a small object of which operators need to see no more than a record shows. A
+// large state is loaded with its leader's, so that it is ready to take over.
+func (m *member) fitsRecord() bool {
+	a := &m.applier
+	inUse := a.Sealed() == 0 && !a.Ledger().Dormant && !a.AwaitsRestore() && a.TimerTrouble() == nil
+	maySleep := a.UnloadAfter() > 0 && a.Config().ElectionTimeout >= liveness.NodeTimeout
+	return a.IsObject() && inUse && maySleep && a.Snapshots.SnapshotSize() <= durable.LongSnapshot
+}
+
+// addOutlook adds the outlook to a leader's message if that says that the whole log is committed.
+func (l *eventLoop) addOutlook(m *member, msg *consensus.Message) {
+	if m.role != consensus.Leader || msg.Commit != m.core.LastIndex() || !m.hasOutlooks() {
+		return
+	}
+	if o := m.outlook(); o.Kind == records.Unknown {
+		m.log.owesOutlook = true
+	} else {
+		l.note = o.AppendTo(l.note[:0])
+		msg.Note = l.note
+	}
+}
+
+// tellCommit makes a leader tell its followers of the last commit now, unless another entry will probably do that.
+func (m *member) tellCommit() {
+	last := m.core.LastIndex()
+	switch {
+	case m.role != consensus.Leader:
+	case m.appliedAt < last && m.hasOutlooks(): // the same message can have the outlook in a moment
+	case m.log.owesOutlook:
+		m.log.owesOutlook = false
+		m.core.RepeatCommit()
+	case m.inflight.Rare() && m.queue.LockedAt() != last: // the release of a lock follows soon
+		m.core.TellCommit()
+	}
+}
+
+// logMark returns the mark with which the next start can leave a sleeping member on disk. It is not set if the start
+// must look at the log or the state.
+func (m *member) logMark() wal.Mark {
+	if !m.running() || !m.core.Asleep() || m.recallsBehind() {
+		return wal.Mark{}
+	}
+	o := m.outlook()
+	lastTerm, _ := m.core.TermOf(m.core.LastIndex())
+	if o.Kind != records.Idle || lastTerm != m.core.Term() || !m.hasPlainTail() {
+		return wal.Mark{}
+	}
+	return o.LogMark()
+}
+
+// hasPlainTail reports whether the member's snapshot has its settings and its configuration, and a short log follows
+// it.
+func (m *member) hasPlainTail() bool {
+	return m.applier.ReplaysQuickly(m.core) && !m.applier.Reconfigured() && !m.disk.Damaged()
+}

@@ -1,0 +1,157 @@
+package records
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
+)
+
+// A small snapshot costs the store several pages, unless its neighbors are written in the same transaction. So the
+// sweep folds the tails in the order of their groups, one batch at a time.
+
+const (
+	// sweepTime is how long one round of the sweep takes while the tails are within their budget.
+	sweepTime = 10 * time.Minute
+	// foldsAtOnce is the size of a batch.
+	foldsAtOnce = 256
+)
+
+// Node is what the records of a node share. Set its exported fields before the first use.
+type Node struct {
+	ID       ident.NodeID
+	Members  *residency.Table
+	Memory   *residency.Memory
+	Peers    *liveness.Peers
+	Disk     *durable.Disk
+	RoughNow func() int64 // the time of the groups
+
+	// Identity returns whose state a record has.
+	Identity func(ident.GroupID, *residency.Unloaded) (program.Identity, error)
+	// NoteBehind is liveness.Behind.Set, and LeaderChanged reports that a record has another leader or none.
+	NoteBehind    func(g ident.GroupID, nodes []uint64)
+	LeaderChanged func(ident.GroupID)
+	// Load loads a member. After an error, the next message does.
+	Load func(ident.GroupID)
+	// LoadToFold loads a member only so that it applies its tail and takes a snapshot.
+	LoadToFold func(ident.GroupID)
+	// Go runs a function that may wait for the disk, and OnLoop calls Loop.Folded on the event loop of a group.
+	Go     func(func())
+	OnLoop func(Folded)
+
+	budget atomic.Int64 // bytes of memory for the tails
+
+	mu       sync.Mutex
+	sweeping bool            // a batch is in flight. It owns round
+	round    []ident.GroupID // what is left of it
+	due      float64         // how many tails the sweep is behind its usual pace
+}
+
+// HasRoom reports whether tails may grow. They may exceed their budget a little while the sweep catches up.
+func (n *Node) HasRoom() bool {
+	_, bytes := n.Members.Tails()
+	return bytes < n.budget.Load()*5/4
+}
+
+func (n *Node) exceedsBudget() bool {
+	_, bytes := n.Members.Tails()
+	return bytes > n.budget.Load()
+}
+
+func (n *Node) lacksSpace() bool { return n.Disk.Log.Full() || n.Disk.Full() }
+
+// Sweep begins the next batch if it is due. It runs with each heartbeat.
+func (n *Node) Sweep() {
+	budget := n.Memory.TailBudget(n.Disk.Log.Volume())
+	if n.Disk.Log.Tight() {
+		budget = 0
+	}
+	n.budget.Store(budget)
+	count, _ := n.Members.Tails()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	batch := float64(min(count, foldsAtOnce))
+	n.due = min(n.due+float64(count)*float64(liveness.HeartbeatInterval)/float64(sweepTime), batch)
+	if count == 0 || n.sweeping || n.lacksSpace() || n.due < batch && !n.exceedsBudget() {
+		return
+	}
+	n.sweeping, n.due = true, 0
+	n.Go(n.sweepOn)
+}
+
+// sweepOn folds one batch, and further ones of the same round while the tails exceed their budget.
+func (n *Node) sweepOn() {
+	if len(n.round) == 0 {
+		n.round = n.Members.WithTails()
+	}
+	batch := n.round[:min(len(n.round), foldsAtOnce)]
+	n.round = n.round[len(batch):]
+	if n.foldAll(batch) && len(n.round) > 0 && n.exceedsBudget() && !n.lacksSpace() {
+		n.Go(n.sweepOn)
+		return
+	}
+	if len(n.round) == 0 {
+		n.round = nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.sweeping = false
+}
+
+// foldAll folds the tails of some records in one transaction. It returns false if the next batch must wait, because
+// members are being loaded for this one or a write has failed.
+func (n *Node) foldAll(groups []ident.GroupID) (goOn bool) {
+	var keys []store.Key
+	var snapshots []durable.Prepared
+	goOn = true
+	for _, g := range groups {
+		u := n.Members.BeginFold(g)
+		if u == nil {
+			continue
+		}
+		key := store.Key{Group: g, Member: u.Common.Member}
+		if s, err := n.fold(g, u); err == nil {
+			keys, snapshots = append(keys, key), append(snapshots, s)
+			continue
+		}
+		if goOn = false; !n.Memory.RefusesLoads(1) {
+			n.LoadToFold(g)
+		}
+		n.OnLoop(Folded{Key: key})
+	}
+	for i, err := range n.Disk.CommitAll(snapshots) {
+		f := Folded{Key: keys[i]}
+		if err == nil {
+			f.size = snapshots[i].Header.Size
+		}
+		goOn = goOn && err == nil
+		n.OnLoop(f)
+	}
+	return goOn
+}
+
+// Folded is the end of one record's fold.
+type Folded struct {
+	Key  store.Key
+	size int64 // of the new snapshot, 0 if there is none
+}
+
+// Folded deletes the log that a snapshot has replaced, and handles the messages that have waited. Unless it returns
+// nil, the caller begins the load that has waited.
+func (l *Loop) Folded(f Folded) (load *residency.Unloaded) {
+	g, deletes := f.Key.Group, f.size > 0 && !l.Node.Disk.Log.Full()
+	if deletes {
+		l.Driver.Batch().Delete(durable.LogKey(f.Key))
+	}
+	waiting, load := l.Node.Members.Folded(g, residency.Fold{Size: f.size, Unlogged: deletes})
+	for _, m := range waiting {
+		l.Driver.Redeliver(g, m)
+	}
+	return load
+}

@@ -1,0 +1,76 @@
+package rsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+)
+
+// ErrNeedsProgram says that only a loaded replica can apply some entries to a snapshot.
+var ErrNeedsProgram = errors.New("the state cannot be computed without the program")
+
+// Fold returns the snapshot that follows from an object's snapshot at an index and the entries after it. An entry
+// without a batch is nil. Fold runs no code of the program, and ignores id.Type and id.Guard.
+//
+// It returns ErrNeedsProgram for a state machine, for an object without data, and for an entry that is not ordinary,
+// see logentry.IsOrdinary. The object's rows must not be on disk.
+func Fold(id program.Identity, snapshot []byte, index uint64, entries [][]byte) ([]byte, error) {
+	id.Type, id.Guard = nil, nil
+	var s State
+	s.Init(id, group.Config{}, index, id.Created)
+	if err := s.restoreObject(bytes.NewBuffer(snapshot), index); err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		switch {
+		case entry == nil:
+			s.Pass(s.Index + 1)
+		case !logentry.IsOrdinary(entry):
+			return nil, ErrNeedsProgram
+		default:
+			if err := s.Apply(s.Index+1, entry, nil); err != nil {
+				return nil, fmt.Errorf("entry %d: %w", s.Index+1, err)
+			}
+		}
+	}
+	if len(s.Object.Data()) == 0 { // its snapshot shows a new machine
+		return nil, ErrNeedsProgram
+	}
+	folded := bytes.NewBuffer(make([]byte, 0, len(snapshot)+256))
+	s.WriteHead(folded)
+	err := s.WriteBody(folded, int(s.Rules))
+	return folded.Bytes(), err
+}
+
+// restoreObject is Restore for an object, without the program.
+func (s *State) restoreObject(r *bytes.Buffer, index uint64) error {
+	h, err := s.readHead(r, true)
+	switch {
+	case err != nil:
+		return err
+	case !h.isObject:
+		return ErrNeedsProgram
+	case s.Index != index:
+		return fmt.Errorf("the snapshot of index %d holds the state of index %d: %w", index, s.Index, binfmt.ErrMalformed)
+	}
+	if err := s.followRules(s.Rules); err != nil {
+		return err
+	}
+	store, err := s.readRows(r, nil)
+	if err != nil {
+		return err
+	}
+	var data []byte
+	if !h.blank {
+		data = r.Bytes()
+	}
+	s.BecomeActive()
+	s.Object = object.Restored(data, store)
+	return nil
+}

@@ -1,0 +1,79 @@
+package mutants
+
+const (
+	recordsLoop      = "internal/replica/engine/records/loop.go"
+	recordsFold      = "internal/replica/engine/records/fold.go"
+	simulatedRecords = "./internal/testing/sim -run ^TestHazard293_"
+)
+
+// recordMutants are bugs in the work that members do without being loaded.
+var recordMutants = []Mutant{
+	{
+		Name: "record-acknowledges-too-early", Hazard: 293, File: recordsLoop,
+		Old:      "l.Driver.Await(Write{w, l.step})",
+		New:      "if l.step.Next.Last > l.step.was.Last { l.finish(g, &l.step) }\nl.Driver.Await(Write{w, l.step})",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "record-answers-a-vote-before-it-is-durable", Hazard: 293, File: recordsLoop,
+		Old:      "case l.step.Sync:",
+		New:      "case l.step.Sync && l.step.Reply.Kind != consensus.MsgVoteReply:",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "record-forgets-the-vote-of-its-core", Hazard: 293, File: "internal/replica/engine/unload.go",
+		Old: "Vote: m.core.HardState().Vote, LastTerm", New: "LastTerm",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "start-forgets-the-vote-of-a-record", Hazard: 293, File: "internal/replica/engine/resting/resume.go",
+		Old: "Vote: consensus.MemberID(logged.State.Vote), ", New: "",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "record-forgets-its-log", Hazard: 293, File: recordsLoop,
+		Old: "c.Unlogged = false", New: "c.Unlogged = true",
+		CaughtBy: simulatedRecords,
+	},
+	foundByModel("record-begins-its-log-again", recordsLoop,
+		"if s.beginsLog {", "if s.Sync {", "Simulator", "moves,faults"),
+	{
+		Name: "record-commits-what-it-stores", Hazard: 293, File: "internal/replica/engine/residency/step.go",
+		Old: "r.State.Commit, uint8(r.Last-r.State.Commit), r.Round", New: "r.Last, 0, r.Round",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "fold-forgets-the-vote", Hazard: 217, File: recordsFold,
+		Old: "logged.State.Term, logged.State.Vote, mark", New: "logged.State.Term, 0, mark",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "fold-deletes-the-log-without-a-snapshot", Hazard: 217, File: "internal/replica/engine/records/sweep.go",
+		Old: "range n.Disk.CommitAll(snapshots)", New: "range make([]error, len(snapshots))",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "load-overtakes-a-fold", Hazard: 217, File: "internal/replica/engine/residency/load.go",
+		Old: "f.Stage == OnDisk || f.Stage == Writing;", New: "f.Stage <= Folding;",
+		Level: ByTest, Why: "a simulated store commits within the step that folds",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard217_ALoad",
+	},
+	{
+		Name: "record-misses-an-earlier-timer", Hazard: 294, File: recordsLoop,
+		Old: "residency.NoWork, o.At,", New: "residency.NoWork, d.Due,",
+		Level: ByTest, Why: "simulated objects have no timer that is far enough away for them to be unloaded",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard294_RecordsLearn",
+	},
+	{
+		Name: "log-lacks-the-due-time", Hazard: 294, File: "internal/replica/engine/records/outlook.go",
+		Old: "Due: o.Mark.Timer, ", New: "",
+		Level: ByTest, Why: "simulated objects have no timer that is far enough away for them to be unloaded",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard294_ALeaderLogs",
+	},
+	{
+		Name: "record-forgets-a-pending-effect", Hazard: 294, File: "internal/replica/engine/outlook.go",
+		Old: "case a.Leadership.HasEffects():", New: "case false:",
+		Level: ByTest, Why: "the simulator calls all groups in the end, which elects their leaders",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard294_RecordsTakeOver",
+	},
+}
