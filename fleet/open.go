@@ -119,7 +119,9 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 
 	n.feed = &feed.Feed{ID: n.id, Exec: n.exec, Log: n.log, Store: n.store, Catalog: n.catalog}
 	n.bootstrap = &bootstrap.Bootstrap{
-		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
+		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory,
+		Labels: maps.Clone(cfg.Labels), Join: cfg.Join, GossipAddr: cfg.Gossip, Local: cfg.Local,
+		Folder: cfg.folder(), Restored: cfg.Restored,
 		Rand: n.rand, NewID: parts.ID, Log: n.log, Exec: n.exec, Store: n.store, Wal: n.wal, Peers: n.peers, Catalog: n.catalog, Events: n.events,
 		Advertise:        func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin(parts.AdminAddr)) },
 		ExplainUnreached: n.inspector.ExplainUnreached,

@@ -274,7 +274,11 @@ func TestTheExampleFileIsRight(t *testing.T) {
 
 // Messages of package fleet name fields of its configuration. Operators know only the flags.
 func TestMessagesNameFlags(t *testing.T) {
-	onlyInPrograms := []string{"Types", "TLS", "AdminTLS", "AdminProfiles", "GroupMetrics", "Registerer", "Defaults", "CallTimeout", "Tracer", "Logger", "SnapshotOnClose", "OverloadDelay", "SlowCallThreshold", "CopyRate", "SettingWarnings"}
+	onlyInPrograms := []string{
+		"Types", "TLS", "AdminTLS", "AdminProfiles", "GroupMetrics", "Registerer", "Defaults",
+		"CallTimeout", "Tracer", "Logger", "SnapshotOnClose", "OverloadDelay", "SlowCallThreshold", "CopyRate",
+		"SettingWarnings",
+	}
 	for f := range reflect.TypeFor[fleet.Config]().Fields() {
 		text := oneLine(fmt.Errorf("fleet: Config.%s is wrong", f.Name))
 		if !slices.Contains(onlyInPrograms, f.Name) && !strings.HasPrefix(text, "--") {

@@ -40,7 +40,9 @@ func TestAMisspelledVariableGetsASuggestion(t *testing.T) {
 }
 
 func TestOtherVariablesGetNoWarning(t *testing.T) {
-	environ := []string{"PATH=/", "FLEETING=1", "RAFTFLEET_MORE=1", "FLEETD_HOME=/", "fleet_size=3", "=C:=C:\\", "FLEET_JOIN=a:1"}
+	environ := []string{
+		"PATH=/", "FLEETING=1", "RAFTFLEET_MORE=1", "FLEETD_HOME=/", "fleet_size=3", "=C:=C:\\", "FLEET_JOIN=a:1",
+	}
 	for _, service := range []string{"FLEET", "FLEET_ADMIN", "FLEET_0", "FLEETD"} {
 		for _, rest := range []string{
 			"SERVICE_HOST=10.0.0.1", "SERVICE_PORT=7900", "SERVICE_PORT_GOSSIP_UDP=7946", "PORT=tcp://10.0.0.1:7900", "PORT=udp://[fd00::1]:7946",

@@ -75,7 +75,9 @@ func (c *Client) newCall(op string, verb callstream.Verb, name string, body []by
 	if verb == callstream.Query || verb == callstream.Watch {
 		body = typedef.AsOf(body, o.AsOf)
 	}
-	k := &call{client: c, op: op, request: callstream.Request{Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body}}
+	k := &call{client: c, op: op, request: callstream.Request{
+		Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body,
+	}}
 	if verb != callstream.Command {
 		k.request.Options.Key, k.request.Options.CommandID = "", group.CommandID{}
 		k.attempts = attempts.Begin(attempts.Plan{Safeguard: attempts.Harmless})

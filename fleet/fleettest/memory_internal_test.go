@@ -19,7 +19,8 @@ func TestABackupWaitsForTheMemoryToLoadAnObject(t *testing.T) {
 		step := group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
 		f := StartWith(t, fleet.Config{Types: []group.Type{d}, MemberMemory: 4 << 10, Logger: slog.New(slog.DiscardHandler)})
 		node, reports := f.Node(0), &f.nodes[0].host.Reports
-		if err := node.AddConsensusGroup(t.Context(), "kept", 1, d, fleet.WithConfig(group.Config{UnloadAfter: -1})); err != nil {
+		kept := fleet.WithConfig(group.Config{UnloadAfter: -1})
+		if err := node.AddConsensusGroup(t.Context(), "kept", 1, d, kept); err != nil {
 			t.Fatal(err)
 		}
 		for calls := 0; reports.MemberCounts().Tails == 0; calls++ { // an object without a current snapshot

@@ -99,7 +99,8 @@ func whenCramped(t *testing.T, test func(*testing.T, *cramped)) {
 		c := &cramped{t: t, metrics: prometheus.NewRegistry(), carts: newNotebook(10)}
 		c.Fleet = fleettest.StartWith(t, fleet.Config{
 			Registerer: c.metrics,
-			Types:      c.declare(false), MemberMemory: 1 << 20, CallTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
+			Types:      c.declare(false), MemberMemory: 1 << 20, CallTimeout: 2 * time.Second,
+			Logger: slog.New(slog.DiscardHandler),
 		})
 		test(t, c)
 	})
@@ -170,7 +171,8 @@ func (c *cramped) expectMails(want int) {
 	c.t.Helper()
 	c.mailWorks.Store(true)
 	for range 600 {
-		if time.Sleep(time.Second); c.mails.Load() >= int64(want) && c.pending() == 0 {
+		time.Sleep(time.Second)
+		if c.mails.Load() >= int64(want) && c.pending() == 0 {
 			break
 		}
 	}
@@ -253,7 +255,8 @@ func TestTimersWaitWhileTheirEffectsPileUp(t *testing.T) {
 			c.must("remind", c.call(c.remind, user, bulk))
 			time.Sleep(200 * time.Millisecond)
 		}
-		if time.Sleep(2 * time.Minute); c.pending() == 0 || c.pending() == users {
+		time.Sleep(2 * time.Minute)
+		if c.pending() == 0 || c.pending() == users {
 			t.Errorf("%d of %d timers have fired", c.pending(), users)
 		}
 		c.expectMails(users)
@@ -287,7 +290,8 @@ func TestTheVisitsForANewConsumerWaitForItsBatches(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		c.Deploy(0, c.declare(true)...)
-		if time.Sleep(time.Minute); c.pending() == 0 || c.pending() == users {
+		time.Sleep(time.Minute)
+		if c.pending() == 0 || c.pending() == users {
 			t.Errorf("%d of %d objects wait for the consumer", c.pending(), users)
 		}
 		c.expectMails(users)
@@ -314,7 +318,9 @@ func TestAnEffectFinishesInTablesThatDoNotFit(t *testing.T) {
 func TestStateMachinesWithPendingEffectsStopOnlyTheirOwnType(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		d := group.Define("user", func() *crampedUser { return new(crampedUser) }).OnDemand(group.OnDemand{})
-		mail := group.Effect(d, "mail", func(context.Context, group.Caller, string, string) error { return errors.New("down") })
+		mail := group.Effect(d, "mail", func(context.Context, group.Caller, string, string) error {
+			return errors.New("down")
+		})
 		order := group.CommandWithMeta(d, "order", func(m group.Meta, _ *crampedUser, size int) (group.None, error) {
 			return group.None{}, mail.Do(m, "receipt", strings.Repeat("m", size))
 		})

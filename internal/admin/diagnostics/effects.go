@@ -55,7 +55,8 @@ func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about api.
 	ns, now := catalog.NamesOf(c.Nodes()), in.Exec.Now()
 	v, answers := view.Effects{Oldest: []view.PendingEffect{}}, make(answered)
 	listed := make(map[string]bool) // a former leader may not know yet that it is one
-	askAll(ctx, in, rpc.EncodeRequest(rpc.OpEffects, r), func() effects.List { return in.EffectsHere(r).List }, func(node ident.NodeID, l effects.List, err error) {
+	here := func() effects.List { return in.EffectsHere(r).List }
+	askAll(ctx, in, rpc.EncodeRequest(rpc.OpEffects, r), here, func(node ident.NodeID, l effects.List, err error) {
 		answers[node] = err == nil
 		if err != nil {
 			return

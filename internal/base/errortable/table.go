@@ -278,7 +278,8 @@ var (
 		Err:     errors.New("a node with a member of the group is short of memory: delete rows, or add memory or nodes"),
 		Outcome: Unknown, Earlier: Open, Duration: Temporary, Retry: NoRetry, Key: Refusal, Own: AsAnswer,
 		Origin: Tables, Cause: "memory", HTTP: byOutcome.code("no_memory"),
-		Name: "group.ErrNoMemory", Advice: "Later", Meaning: "Tables cannot grow because their rows do not fit into a node's memory",
+		Name: "group.ErrNoMemory", Advice: "Later",
+		Meaning: "Tables cannot grow because their rows do not fit into a node's memory",
 	})
 	ErrNoSpace = add(Row{
 		Err: errors.New("a node with a member of the group is short of disk space: delete rows, or add space or " +

@@ -22,8 +22,8 @@ import (
 const (
 	// objectsPerSecond limits the visits of the whole fleet. Each may load all replicas of its object.
 	objectsPerSecond = 525
-	// A step visits up to stepObjects and then records its progress. It visits them all at once, so that they share packets
-	// and disk syncs, which leaves more CPU time for calls.
+	// A step visits up to stepObjects and then records its progress. It visits them all at once, so that they share
+	// packets and disk syncs, which leaves more CPU time for calls.
 	stepObjects = 300
 	// maxMissed is how many objects a visit can leave behind for later. Its record must fit into a setting.
 	maxMissed = 64

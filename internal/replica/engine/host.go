@@ -231,7 +231,9 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.members.Init(h.closed.Load, func(m residency.Member, listed bool) {
 		h.Directory.roster.List(asMember(m).rosterEntry(), listed)
 	})
-	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic, RowsStayInHeap: c.Rows.Folder == nil}
+	h.memory = residency.Memory{
+		Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic, RowsStayInHeap: c.Rows.Folder == nil,
+	}
 	h.calls = watchdog.New(watchdog.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.Effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: func(f func()) { h.background(func(context.Context) { f() }) }, Now: h.Clock.Now, Rand: c.Rand, Log: h.limited})

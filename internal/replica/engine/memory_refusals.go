@@ -143,6 +143,7 @@ func (m *member) mayRefuseForMemory(p *queue.Proposal) bool {
 }
 
 func (m *member) memoryIsTaken() error {
-	return errortable.Errorf(errortable.ErrMemoryShort, "group %q: too many groups of type %s stay in the memory of node %s "+
-		"for effects, messages or watches: try again later, and see fleetctl doctor", m.spec.Name, m.spec.Type, m.host.node)
+	return errortable.Errorf(errortable.ErrMemoryShort,
+		"group %q: too many groups of type %s stay in the memory of node %s "+
+			"for effects, messages or watches: try again later, and see fleetctl doctor", m.spec.Name, m.spec.Type, m.host.node)
 }

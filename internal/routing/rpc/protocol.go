@@ -94,7 +94,7 @@ const (
 	OpRefuseRelease4                      // as OpRefuse, for processes that release 5 still accepts
 	OpIndexRead                           // a globalindex.Read as a query, from a node that has no copy of the catalog
 	OpMembersDigest                       // a node: a digest of the members that the current catalog lists for it
-	OpTicketWatch                         // group(8) ticket(16) index(8) sum(16) query: see engine.Calls.Watch; OpCancelQuery can cancel it
+	OpTicketWatch                         // group(8) ticket(16) index(8) sum(16) query: see engine.Calls.Watch
 	OpCallers                             // homes.Report: the calls of groups that have entered the fleet at the sender
 	OpRefuseRelease5                      // as OpRefuse, for processes that release 6 still accepts
 	OpFeed                                // feed.Request: a subscriber's changes of the catalog

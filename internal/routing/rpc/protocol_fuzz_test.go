@@ -82,7 +82,8 @@ func FuzzHeads(f *testing.F) {
 	seeds := fuzzseeds.Seeds{}
 	seeds.Bytes("command", AppendCommand(nil, 7, &engine.Proposal{ID: group.CommandID{Session: 1, Sequence: 2}, Slots: 1, Body: []byte("body")}))
 	seeds.Bytes("query", AppendGroup(nil, OpTicketQuery, 7, append(make([]byte, ticketBytes), "body"...)))
-	seeds.Bytes("traced", AppendGroup(AppendTraced(nil, tracing.Context{Span: [8]byte{1}}), OpTicketQuery, 7, append(make([]byte, ticketBytes), "body"...)))
+	traced := AppendTraced(nil, tracing.Context{Span: [8]byte{1}})
+	seeds.Bytes("traced", AppendGroup(traced, OpTicketQuery, 7, append(make([]byte, ticketBytes), "body"...)))
 	seeds.Bytes("result", AnswerBody([]byte("result")))
 	seeds.Bytes("not-the-leader", AnswerFor(&engine.NotLeaderError{Group: "g", Leader: 3, Term: 9}))
 	seeds.Bytes("overloaded", AnswerFor(group.ErrOverloaded))

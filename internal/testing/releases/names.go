@@ -25,8 +25,8 @@ type Names map[string]bool
 // Add adds a line.
 func (n Names) Add(format string, args ...any) { n[fmt.Sprintf(format, args...)] = true }
 
-// Check fails for each line of the last release's list that n lacks, unless testdata/removed.txt has it. While a release
-// is recorded, it writes the list instead.
+// Check fails for each line of the last release's list that n lacks, unless testdata/removed.txt has it. While a
+// release is recorded, it writes the list instead.
 func (n Names) Check(t testing.TB, list string) {
 	t.Helper()
 	file := filepath.Join("names", list+".txt")
@@ -44,7 +44,8 @@ func (n Names) Check(t testing.TB, list string) {
 	removed := readLines(t, filepath.Join(Root(t), "testdata", "removed.txt"))
 	for _, line := range readLines(t, filepath.Join(last.Dir, file)) {
 		if !n[line] && !slices.ContainsFunc(removed, func(name string) bool { return isAbout(list+": "+line, name) }) {
-			t.Errorf("%s has %q in %s, which is gone or has changed: keep it, and add the new one beside it", last.Name, line, list)
+			t.Errorf("%s has %q in %s, which is gone or has changed: keep it, and add the new one beside it",
+				last.Name, line, list)
 		}
 	}
 }

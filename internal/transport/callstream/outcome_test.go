@@ -38,11 +38,13 @@ func TestARefusalIsUnknownWhileAnEarlierAttemptHasNoAnswer(t *testing.T) {
 			command := attempts.Begin(attempts.Plan{Safeguard: q.Safeguard(), Resumes: q.Proposed})
 			a.Judge(&q, &command)
 		}
-		if judge(); a.Failure != c.answer.Failure {
+		judge()
+		if a.Failure != c.answer.Failure {
 			t.Errorf("%s: the first attempt gets %+v", name, a.Failure)
 		}
 		q.Proposed = true
-		if judge(); (a.Failure != c.answer.Failure) != c.doubts {
+		judge()
+		if (a.Failure != c.answer.Failure) != c.doubts {
 			t.Errorf("%s: a later attempt gets %+v", name, a.Failure)
 		} else if c.doubts {
 			err := a.Failure.Err()

@@ -182,7 +182,9 @@ func (b *Memory) Shortage() (Shortage, bool) {
 		return Shortage{}, false
 	}
 	cut := b.cut.Load()
-	return Shortage{For: time.Duration(now - first), Used: b.Used(), Allowed: b.Limit - cut, Heap: cut > 0, Shares: b.Shares()}, true
+	return Shortage{
+		For: time.Duration(now - first), Used: b.Used(), Allowed: b.Limit - cut, Heap: cut > 0, Shares: b.Shares(),
+	}, true
 }
 
 // UnloadedEarly counts the members that were unloaded before their time, to make room. It wraps around.

@@ -50,7 +50,8 @@ func TestCachedRowsTakeNothingFromMembers(t *testing.T) {
 	for _, cached := range []int{0, len(cache)} {
 		b := &Memory{Limit: 16 << 20, Used: func() int64 { return 15 << 20 }}
 		runtime.GC()
-		if b.WatchHeap(int64(cached)); b.Crowded() != (cached == 0) {
+		b.WatchHeap(int64(cached))
+		if b.Crowded() != (cached == 0) {
 			t.Errorf("with %d bytes cached, the excess is %d", cached, b.Excess())
 		}
 	}

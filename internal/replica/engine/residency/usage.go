@@ -48,7 +48,9 @@ type Census map[Holder]Share
 // Add adds a share to the one with the same holder.
 func (c Census) Add(s Share) {
 	sum := c[s.Holder]
-	c[s.Holder] = Share{Holder: s.Holder, Groups: sum.Groups + s.Groups, Bytes: sum.Bytes + s.Bytes, Rows: sum.Rows + s.Rows}
+	c[s.Holder] = Share{
+		Holder: s.Holder, Groups: sum.Groups + s.Groups, Bytes: sum.Bytes + s.Bytes, Rows: sum.Rows + s.Rows,
+	}
 }
 
 // usage is the sum of the newest censuses. It never changes.

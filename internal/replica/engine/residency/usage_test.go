@@ -28,10 +28,12 @@ func TestOnlyWhatTakesTheMemoryIsRefused(t *testing.T) {
 		fullHeap bool
 		want     []string // for the type user
 	}{
-		"a burst of loads":       {shares: []Share{share("user", Called, 500, 400)}},
-		"some effects":           {shares: []Share{share("user", Effects, 170, 160)}},
-		"many effects":           {shares: []Share{share("user", Effects, 180, 160)}, want: []string{"work"}},
-		"on two event loops":     {shares: []Share{share("user", Effects, 90, 0), share("user", Messages, 90, 0)}, want: []string{"work"}},
+		"a burst of loads": {shares: []Share{share("user", Called, 500, 400)}},
+		"some effects":     {shares: []Share{share("user", Effects, 170, 160)}},
+		"many effects":     {shares: []Share{share("user", Effects, 180, 160)}, want: []string{"work"}},
+		"on two event loops": {
+			shares: []Share{share("user", Effects, 90, 0), share("user", Messages, 90, 0)}, want: []string{"work"},
+		},
 		"far too many effects":   {shares: []Share{share("user", Effects, 210, 0)}, want: []string{"work", "overrun"}},
 		"another type's effects": {shares: []Share{share("order", Effects, 500, 0), share("user", Effects, 10, 0)}},
 		"many watches":           {shares: []Share{share("user", Watched, 180, 0)}, want: []string{"watches"}},
@@ -39,14 +41,17 @@ func TestOnlyWhatTakesTheMemoryIsRefused(t *testing.T) {
 		"kept rows":              {shares: []Share{share("user", Kept, 140, 130)}, want: []string{"rows"}},
 		"one large table":        {shares: []Share{share("user", Outgrown, 140, 130)}, want: []string{"rows"}},
 		"a full heap":            {shares: []Share{share("user", Called, 90, 80)}, fullHeap: true},
-		"effects in a full heap": {shares: []Share{share("user", Effects, 20, 0)}, fullHeap: true, want: []string{"work", "overrun"}},
+		"effects in a full heap": {
+			shares: []Share{share("user", Effects, 20, 0)}, fullHeap: true, want: []string{"work", "overrun"},
+		},
 	} {
 		b := holding(c.shares...)
 		if c.fullHeap {
 			b.FollowHeap(950*mib, 1000*mib)
 		}
 		var got []string
-		for i, refused := range []bool{b.RefusesWatches("user"), b.RefusesWork("user"), b.IsOverrun("user"), b.RowsDoNotFit()} {
+		refusals := []bool{b.RefusesWatches("user"), b.RefusesWork("user"), b.IsOverrun("user"), b.RowsDoNotFit()}
+		for i, refused := range refusals {
 			if refused {
 				got = append(got, []string{"watches", "work", "overrun", "rows"}[i])
 			}
@@ -60,7 +65,8 @@ func TestOnlyWhatTakesTheMemoryIsRefused(t *testing.T) {
 func TestAFullHeapStopsRowsOnANodeWithoutADisk(t *testing.T) {
 	b := holding()
 	b.RowsStayInHeap = true
-	if b.FollowHeap(950*mib, 1000*mib); !b.RowsDoNotFit() {
+	b.FollowHeap(950*mib, 1000*mib)
+	if !b.RowsDoNotFit() {
 		t.Error("rows may still fill the heap")
 	}
 }
@@ -71,7 +77,8 @@ func TestACensusReplacesTheLastOneOfItsEventLoop(t *testing.T) {
 	if got := b.Shares(); !slices.Equal(got, []Share{large, small}) {
 		t.Errorf("the shares are %v", got)
 	}
-	if b.Report(1, nil); b.RefusesWork("user") || !slices.Equal(b.Shares(), []Share{small}) {
+	b.Report(1, nil)
+	if b.RefusesWork("user") || !slices.Equal(b.Shares(), []Share{small}) {
 		t.Errorf("the shares are still %v", b.Shares())
 	}
 }
