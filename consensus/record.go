@@ -35,12 +35,13 @@ type RecordStep struct {
 }
 
 // Record returns the member as a Record. It returns false if it is not a voter of a settled configuration, campaigns,
-// leads, or has something that is not durable yet.
+// leads, has something that is not durable yet, or still keeps a promise of its former settings.
 func (c *Core) Record() (Record, bool) {
 	config := c.Configuration()
 	votes := config.IsVoter(c.cfg.ID) && !config.Joint() && c.ConfigIndex() <= c.state.Commit
 	durable := c.stateDurable() && c.log.durable == c.log.last && len(c.held) == 0 && !c.Installing()
-	if c.role != Follower || !votes || !durable || c.windDown.until != 0 {
+	keepsFormerPromise := c.windDown.until != 0 || (c.noVoteTicks > 0 && !c.UsesLeases())
+	if c.role != Follower || !votes || !durable || keepsFormerPromise {
 		return Record{}, false
 	}
 	return Record{
@@ -97,9 +98,10 @@ func (s *RecordStep) follow(m *Message) bool {
 }
 
 // shares reports whether the log is known to have an entry that the leader of the present term has. If the last entry
-// is of that term, the whole log is a prefix of the leader's (paper 5.3).
+// is of that term, the whole log is a prefix of the leader's (paper 5.3). An entry of an earlier term is still left to
+// a Core, which compares it, and so notices a leader whose disk was rolled back.
 func (r *Record) shares(index, term uint64) bool {
-	return index == r.Last && term == r.LastTerm || index < r.Last && r.LastTerm == r.State.Term
+	return term == r.LastTerm && (index == r.Last || index < r.Last && term == r.State.Term)
 }
 
 func (s *RecordStep) appendEntries(m *Message) bool {
@@ -119,8 +121,9 @@ func (s *RecordStep) appendEntries(m *Message) bool {
 		}
 		r.Last, r.LastTerm = e.Index, e.Term
 	}
-	r.State.Commit = max(r.State.Commit, min(m.Commit, m.Index+uint64(len(m.Entries))))
-	s.reply(m, Message{Kind: MsgAppendReply, Index: r.Last})
+	end := m.Index + uint64(len(m.Entries))
+	r.State.Commit = max(r.State.Commit, min(m.Commit, end))
+	s.reply(m, Message{Kind: MsgAppendReply, Index: max(end, r.State.Commit)})
 	return true
 }
 
