@@ -127,6 +127,8 @@ type cluster struct {
 	answered  int
 	promises  promises
 	failure   error
+
+	recordSteps [lastMessageKind + 1]int // how many messages of each kind a Record has accepted
 }
 
 const testTick = int64(1e6)
@@ -378,6 +380,7 @@ func (c *cluster) deliver(i int, lose, twice bool) {
 		c.crash(n, c.rand.Intn(4))
 		c.start(n) // at once, so the promises to its leader are still valid
 	}
+	c.checkRecord(n, &m)
 	before := n.core.Term()
 	stepped := n.core.Leader() == m.From && n.core.cfg.LeaseNanos == 0 // a leader that asks for votes has stepped down
 	protects := n.core.Role() == Follower && n.core.Leader() != 0 && !stepped && n.heard > 0 && c.now-n.heard < int64(n.core.cfg.ElectionTicks)*testTick

@@ -47,6 +47,9 @@ func someMessage(t *rapid.T) Message {
 	if rapid.Bool().Draw(t, "snapshot") {
 		m.Snapshot = &SnapshotMeta{Index: number.Draw(t, "snapshot index"), Term: 3, Config: someConfiguration(t), ConfigIndex: 1}
 	}
+	if note := rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "note"); len(note) > 0 {
+		m.Note = note
+	}
 	return m
 }
 
@@ -62,7 +65,7 @@ func TestMessageRoundTrip(t *testing.T) {
 		if !reflect.DeepEqual(m, decoded) {
 			t.Fatalf("sent %+v\n got %+v", m, decoded)
 		}
-		if err := reused.Decode(encoded); err != nil || reused.String() != m.String() {
+		if err := reused.Decode(encoded); err != nil || reused.String() != m.String() || !bytes.Equal(reused.Note, m.Note) {
 			t.Fatalf("into a used message: %v, %v", reused, err)
 		}
 		for n := range encoded {
@@ -71,6 +74,16 @@ func TestMessageRoundTrip(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Release 8 refuses a message that announces a note, so an empty note must leave no trace.
+func TestAnEmptyNoteIsNotEncoded(t *testing.T) {
+	m := Message{Kind: MsgHeartbeat, From: 1, To: 2, Term: 3}
+	plain := AppendMessage(nil, &m)
+	m.Note = []byte{}
+	if encoded := AppendMessage(nil, &m); !bytes.Equal(encoded, plain) {
+		t.Errorf("encoded as %x, want %x", encoded, plain)
+	}
 }
 
 func TestConfigurationRoundTrip(t *testing.T) {
@@ -121,6 +134,8 @@ func FuzzDecodeMessage(f *testing.F) {
 	seeds.Add("unknown-field", binary.AppendUvarint(appended[:1:1], allFields+1))
 	seeds.Add("huge-count", append(binary.AppendUvarint(appended[:1:1], hasEntries), most...))
 	seeds.Add("huge-length", append(append(binary.AppendUvarint(appended[:1:1], hasEntries), 1, 0), most...))
+	seeds.Add("note", AppendMessage(nil, &Message{Kind: MsgHeartbeat, From: 1, To: 2, Term: 3, Note: []byte("idle")}))
+	seeds.Add("huge-note", append(binary.AppendUvarint(appended[:1:1], hasNote), most...))
 	seeds.Add("index-overflows", append(append(binary.AppendUvarint(appended[:1:1], hasIndex|hasEntries), most...), 1, 0, 0))
 	fuzzseeds.Keep(f, seeds)
 	f.Fuzz(func(t *testing.T, b []byte) {

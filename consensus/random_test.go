@@ -14,18 +14,21 @@ var (
 	randomSteps = flag.Int("steps", 3000, "length of a random schedule")
 )
 
+const shortSeeds = 30
+
 // TestRandomSchedules runs members through random schedules. Messages are lost, duplicated and reordered, crashes lose
 // writes that are not synced, and there are pauses, broken links, membership changes, transfers, snapshots and sleep.
 // All invariants are checked after each step. At the end all faults are healed, and the group must make progress.
 func TestRandomSchedules(t *testing.T) {
 	first, count := int64(seed.Of(t)), int64(*randomSeeds)
 	if testing.Short() {
-		count = min(count, 30)
+		count = min(count, shortSeeds)
 	}
 	last := first + count - 1
 	if *randomSeed != 0 {
 		first, last = *randomSeed, *randomSeed
 	}
+	recordSteps := make(map[MessageKind]int)
 	for seed := first; seed <= last; seed++ {
 		c := newCluster(seed)
 		if *randomSeed != 0 {
@@ -45,6 +48,15 @@ func TestRandomSchedules(t *testing.T) {
 		}()
 		if c.failure != nil {
 			t.Fatalf("seed %d: %v", seed, c.failure)
+		}
+		for _, kind := range recordKinds {
+			recordSteps[kind] += c.recordSteps[kind]
+		}
+	}
+	t.Logf("steps of records: %v", recordSteps)
+	for _, kind := range recordKinds {
+		if recordSteps[kind] == 0 && last-first+1 >= shortSeeds {
+			t.Errorf("no record has accepted a message of kind %v", kind)
 		}
 	}
 }

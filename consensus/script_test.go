@@ -48,7 +48,8 @@ func playStory(t *testing.T, name string) {
 
 type script struct {
 	*cluster
-	said []string
+	said     []string
+	asRecord MemberID // the script tells what the Record of this member does with each message
 }
 
 func (s *script) say(format string, args ...any) {
@@ -120,6 +121,9 @@ func (s *script) carryOut(t *testing.T, n *testNode, d *datadriven.TestData) str
 		if wait := s.changeLease(n, lease, timeout); wait > 0 {
 			return fmt.Sprintf("waits %d ticks", wait/testTick)
 		}
+	case "as-record":
+		s.asRecord = n.id
+		return describeRecord(n.core)
 	case "renew":
 		n.core.RenewLease()
 	case "sleep-alone":
@@ -337,6 +341,9 @@ func (s *script) deliverAll(d *datadriven.TestData, lose bool) bool {
 		}
 		if !d.HasArg("quietly") {
 			s.say("%v%s", m, lost)
+			if m.To == s.asRecord && lost == "" {
+				s.say("  %s", describeRecordStep(n.core, &m))
+			}
 		}
 		// deliver moves the last message to the place of this one. Keep the order.
 		t := s.network[i]

@@ -24,6 +24,9 @@
 // committed the same commands, once each without repetitions and in the order of each client.
 // They must have the same members, and all members must have applied the same log.
 //
+// In both kinds of runs, each message that a consensus.Record accepts must have the same effect
+// on it as on our core, see explore.CheckRecord. So the comparison covers records too.
+//
 // # Intended differences
 //
 //   - Here a configuration applies as soon as it is in the log, there when it is applied. So a

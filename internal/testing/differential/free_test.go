@@ -418,6 +418,7 @@ func playFree(seed int64, plant func(sides [2]*free)) ([2]*free, error) {
 // TestSameCommands plays the same schedules of faults on both implementations,
 // each with its own elections, and expects the same commands in the end.
 func TestSameCommands(t *testing.T) {
+	expectRecordSteps(t)
 	var steps, commands, entries [2]counter
 	run(t, func(seed int64) error {
 		sides, err := playFree(seed, nil)

@@ -457,6 +457,7 @@ func playLockstep(seed int64, plant func(*lockstep)) (*lockstep, error) {
 // TestLockStep plays scripts with forced leadership on both implementations and
 // compares every member with its twin after every round.
 func TestLockStep(t *testing.T) {
+	expectRecordSteps(t)
 	var rounds, commands, entries counter
 	run(t, func(seed int64) error {
 		l, err := playLockstep(seed, nil)

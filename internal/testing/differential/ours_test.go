@@ -3,9 +3,12 @@ package differential
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"testing"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/testing/explore"
 )
 
 const (
@@ -17,6 +20,26 @@ const (
 type ours struct {
 	// forced: members never campaign by themselves.
 	forced bool
+}
+
+// recordSteps counts the messages of each kind that a consensus.Record has accepted, in all runs.
+var recordSteps [math.MaxUint8 + 1]counter
+
+// expectRecordSteps fails a test during which no record has accepted one of the kinds of messages that both sides have.
+func expectRecordSteps(t *testing.T) {
+	if *oneSeed != 0 {
+		return
+	}
+	kinds := []consensus.MessageKind{consensus.MsgAppend, consensus.MsgHeartbeat, consensus.MsgPreVote, consensus.MsgVote}
+	for _, kind := range kinds {
+		before := recordSteps[kind].n()
+		t.Cleanup(func() {
+			if recordSteps[kind].n() == before {
+				t.Errorf("no record has accepted a message of kind %v", kind)
+			}
+			t.Logf("%d steps of records for %v", recordSteps[kind].n()-before, kind)
+		})
+	}
 }
 
 func (ours) name() string { return "raftfleet" }
@@ -72,6 +95,8 @@ type ourNode struct {
 	committed []consensus.Entry
 	log       logImage
 	now       int64
+	cfg       consensus.Config
+	checking  bool // copies of the core run, and must not draw from the schedule's random numbers
 }
 
 func (ours) create(w *world, id uint64, first []uint64) {
@@ -90,7 +115,8 @@ func (ours) create(w *world, id uint64, first []uint64) {
 
 func (o ours) start(w *world, id uint64) node {
 	d := w.disks[id].(*ourDisk)
-	random := w.rand.Intn
+	n := &ourNode{w: w, id: id, disk: d}
+	random := n.random
 	if o.forced {
 		// More than was asked for, on purpose: the timer never expires.
 		random = func(int) int { return 1 << 40 }
@@ -111,7 +137,7 @@ func (o ours) start(w *world, id uint64) node {
 	if core.LogDiscarded() {
 		d.base, d.log = d.snap.Index, nil
 	}
-	n := &ourNode{w: w, id: id, core: core, disk: d, log: logImage{base: d.base}}
+	n.cfg, n.core, n.log = cfg, core, logImage{base: d.base}
 	if d.base == d.snap.Index {
 		n.log.baseTerm = d.snap.Term
 	}
@@ -119,6 +145,31 @@ func (o ours) start(w *world, id uint64) node {
 	w.applied[id] = max(d.snap.Index, 1)
 	n.handle()
 	return n
+}
+
+func (n *ourNode) random(below int) int {
+	if n.checking {
+		return 0
+	}
+	return n.w.rand.Intn(below)
+}
+
+// checkRecord compares the member's record with its core, for a message that is about to arrive.
+func (n *ourNode) checkRecord(m *consensus.Message) {
+	n.checking = true
+	defer func() { n.checking = false }()
+	accepted, err := explore.CheckRecord(n.core, m, explore.Twins{
+		Clone: func() *consensus.Core { return n.core.Clone(n.disk) },
+		Restart: func(state consensus.HardState) (*consensus.Core, error) {
+			return consensus.New(n.cfg, n.disk, consensus.Start{State: state, Snapshot: n.disk.snap, LastIndex: n.disk.last()})
+		},
+	})
+	if err != nil {
+		n.w.fail("member %d: %v", n.id, err)
+	}
+	if accepted {
+		recordSteps[m.Kind].add(1)
+	}
 }
 
 func ourEntries(entries []consensus.Entry) []entry {
@@ -310,6 +361,7 @@ func (n *ourNode) step(payload any) bool {
 		n.w.fail("decode: %v", err)
 		return false
 	}
+	n.checkRecord(&m)
 	if err := n.core.Step(m); err != nil {
 		n.w.fail("member %d: %v", n.id, err)
 	}

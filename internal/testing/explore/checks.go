@@ -23,6 +23,7 @@ var Invariants = []string{
 	"who is asked to take over does",
 	"a group sleeps when all have all, and who wakes says so",
 	"a running majority elects a leader",
+	"a record does what a core does",
 }
 
 // brokenAlone returns the promise that a member broke by itself in a step.

@@ -1,8 +1,9 @@
 // Package explore searches every schedule of a small group, breadth first, with the real
 // protocol of package consensus, until nothing new can happen within the bounds of a Scope.
 // After each step it checks the guarantees of Raft, and that every majority would elect a leader
-// if the other members were down. If a check fails, it prints a shortest path to the failure,
-// step by step.
+// if the other members were down. Before each message it checks that the receiver's
+// consensus.Record would do the same as its core, see CheckRecord. If a check fails, it prints a
+// shortest path to the failure, step by step.
 //
 // # What can happen
 //

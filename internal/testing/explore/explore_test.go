@@ -4,6 +4,7 @@ import (
 	"flag"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/testing/explore"
 )
 
@@ -48,6 +49,18 @@ func TestExhaustive(t *testing.T) {
 				t.Error("the search is not complete")
 			case result.Leaders == 0, !scope.ElectionsOnly && result.Commits == 0, len(scope.Changes) > 0 && result.Joint == 0:
 				t.Error("the search got to see nothing")
+			}
+			t.Logf("steps of records: %v", result.RecordSteps)
+			for kind, expected := range map[consensus.MessageKind]bool{
+				consensus.MsgVote:      scope.Lulls == 0,
+				consensus.MsgPreVote:   scope.Lulls == 0 && scope.PreVote,
+				consensus.MsgAppend:    !scope.ElectionsOnly,
+				consensus.MsgHeartbeat: scope.Beats+scope.Reads > 0,
+				consensus.MsgSleep:     scope.Sleep,
+			} {
+				if expected && result.RecordSteps[kind] == 0 {
+					t.Errorf("no record has accepted a message of kind %v", kind)
+				}
 			}
 		})
 	}

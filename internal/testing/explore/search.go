@@ -20,6 +20,8 @@ type Result struct {
 	// Leaders, Commits and Joint count the states in which a member leads, something
 	// is committed, a joint configuration is in force: what the search got to see.
 	Leaders, Commits, Joint int
+	// RecordSteps counts the different steps that a consensus.Record has accepted too, see CheckRecord.
+	RecordSteps map[consensus.MessageKind]int
 	// Broken is the promise that was broken, "" if none was, and Path the way there.
 	Broken string
 	Path   []string
@@ -60,6 +62,7 @@ type search struct {
 	buffer   []byte
 	set      []uint32
 
+	recordSteps map[consensus.MessageKind]int
 	transitions int
 	broken      string
 	brokenWorld world
@@ -108,6 +111,7 @@ func emptySearch(scope Scope) *search {
 	return &search{
 		scope: scope, memberNumbers: map[string]uint32{}, messageNumbers: map[string]uint32{}, networkNumbers: map[string]uint32{},
 		historyNumbers: map[history]uint32{}, outcomes: map[uint64]outcome{},
+		recordSteps: map[consensus.MessageKind]int{},
 	}
 }
 
@@ -130,6 +134,7 @@ func (x *search) run() (Result, error) {
 	r := Result{
 		Scope: x.scope.Name, Complete: complete && x.broken == "", States: len(x.worlds.all), Transitions: x.transitions, Depth: depth,
 		Members: len(x.members), Messages: len(x.messages), Networks: len(x.networks), Broken: x.broken,
+		RecordSteps: x.recordSteps,
 	}
 	for i := range x.worlds.all {
 		x.count(&x.worlds.all[i], &r)

@@ -142,6 +142,9 @@ type runner struct {
 func (r *runner) act(a action) error {
 	switch a.kind() {
 	case deliver:
+		if err := r.checkRecord(&r.messages[a.of()]); err != nil {
+			return err
+		}
 		return r.core.Step(r.messages[a.of()])
 	case persist:
 		r.persistOne()
@@ -166,6 +169,21 @@ func (r *runner) act(a action) error {
 		_ = r.core.TransferLeader(consensus.MemberID(a.of()))
 	}
 	return nil
+}
+
+// checkRecord compares the member's record with its core, for a message that is about to arrive.
+func (r *runner) checkRecord(m *consensus.Message) error {
+	accepted, err := CheckRecord(r.core, m, Twins{
+		Clone: func() *consensus.Core { return r.core.Clone(r.disk) },
+		Restart: func(state consensus.HardState) (*consensus.Core, error) {
+			start := consensus.Start{State: state, Snapshot: r.disk.snap, LastIndex: r.disk.last()}
+			return consensus.New(r.scope.config(r.id), r.disk, start)
+		},
+	})
+	if accepted {
+		r.recordSteps[m.Kind]++
+	}
+	return err
 }
 
 // timeout has the member campaign: by its timer or, without a pre-vote, as if all
