@@ -82,7 +82,7 @@ func TestHazard447_ACleanupOnlyEndsSessions(t *testing.T) {
 		if late := apply(t, s, entry(it))[0]; late.Ran || !errors.Is(late.Refusal, group.ErrSessionExpired) {
 			t.Fatalf("a late copy gives %+v", late)
 		}
-		if _, passive := logentry.ReadPassive(cleanupOf(someTime, it)); !passive {
+		if !logentry.IsOrdinary(cleanupOf(someTime, it)) {
 			t.Fatal("a cleanup loads the followers")
 		}
 	})

@@ -28,6 +28,7 @@ type replicaSet struct {
 	queue            []proposal
 	sessions         []*clientSession
 	times            []int64 // of past entries
+	tail             tail
 }
 
 type proposal struct {
@@ -44,7 +45,7 @@ func (g *replicaSet) newIdentity() program.Identity {
 	return program.Identity{
 		Group: ident.GroupID(100) + g.lastID, Name: g.name, Created: g.now, Type: g.typeOf(g.build),
 		Guard:      &tracer{trace: g.trace},
-		KnownRules: lastVersion, InFleet: g.inFleet, IndexLimits: g.indexLimits,
+		KnownRules: max(lastVersion, g.version), InFleet: g.inFleet, IndexLimits: g.indexLimits,
 	}
 }
 
@@ -184,6 +185,7 @@ func (g *replicaSet) log(version uint8, items []protocol.Item, batch []proposal)
 }
 
 func (g *replicaSet) pass() {
+	g.extendTail(nil)
 	g.leader.Pass(g.leader.Index + 1)
 	g.follower.Pass(g.leader.Index)
 }
@@ -215,8 +217,9 @@ func (o *outputs) apply(s *rsm.State, entry []byte) (err error) {
 
 // apply applies an entry on both replicas. batch has a proposal for each of its items.
 func (g *replicaSet) apply(entry []byte, batch []proposal) {
-	passive, isPassive := logentry.ReadPassive(entry)
-	g.logf("  %s applies %d: %s, passive %t %v, derives %t", g.name, g.leader.Index+1, show(entry), isPassive, passive, logentry.Derives(entry))
+	g.logf("  %s applies %d: %s, ordinary %t, derives %t",
+		g.name, g.leader.Index+1, show(entry), logentry.IsOrdinary(entry), logentry.Derives(entry))
+	g.extendTail(entry)
 	var led, followed outputs
 	err := errors.Join(led.apply(g.leader, entry), followed.apply(g.follower, entry))
 	for _, line := range led.lines {

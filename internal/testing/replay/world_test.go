@@ -46,6 +46,8 @@ type world struct {
 	slots   [2]typedef.KeySlot
 	backups []backup
 	disks   uint64
+
+	folds *foldCounts // nil unless the history also checks rsm.Fold
 }
 
 // An event is something that happens to a group. Each history gives the events other weights, and leaves some out.
@@ -94,7 +96,9 @@ var globalEvents = []event{
 }
 
 // play runs the history of a seed, writes its trace, and returns its digest.
-func play(t *testing.T, seed int, out io.Writer) string {
+func play(t *testing.T, seed int, out io.Writer) string { return newWorld(t, seed, out).play() }
+
+func newWorld(t *testing.T, seed int, out io.Writer) *world {
 	w := &world{trace: newTrace(out), t: t, seed: seed, random: rand.NewPCG(uint64(seed), 1), now: 1_800_000_000e9}
 	w.version, w.inFleet, w.large = pick[uint8](w, 1, 2, 3, 3, 4, 4, 5, 5, 5, 6, 6, 6, 6, 6), !w.oneIn(6), w.oneIn(8)
 	w.slots[1].ID[0] = 1
@@ -111,6 +115,10 @@ func play(t *testing.T, seed int, out io.Writer) string {
 			w.verbs = append(w.verbs, verb, pick(w, add, putRow))
 		}
 	}
+	return w
+}
+
+func (w *world) play() string {
 	for _, name := range []string{"a", "b", "c", "d"}[:pick(w, 1, 2, 3, 3, 4)] {
 		g := &replicaSet{world: w, name: name, build: w.newBuild()}
 		g.create()
