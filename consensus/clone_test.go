@@ -106,7 +106,8 @@ func TestFingerprintTellsEverything(t *testing.T) {
 }
 
 // sharedOnPurpose are values that never change after they were made.
-var sharedOnPurpose = regexp.MustCompile(`^\.(configs\.config|inline|install|.*\.Data|(.*message|outbox)\.(Entries|Snapshot|Note))$`)
+var sharedOnPurpose = regexp.MustCompile(
+	`^\.(configs\.config|inline|install|.*\.Data|(.*message|outbox)\.(Entries|Snapshot|Note))$`)
 
 // TestCloneSharesNothing: a clone shares no slice with the original, and no pointer to a value that can change.
 func TestCloneSharesNothing(t *testing.T) {

@@ -89,7 +89,9 @@ func TestHazard293_WhatARecordLeavesToACore(t *testing.T) {
 		"a second leader":           {follower, Message{Kind: MsgHeartbeat, From: 2, Term: 3, Context: 6}},
 		"an earlier term":           {follower, Message{Kind: MsgHeartbeat, From: 1, Term: 2, Context: 6}},
 		"a term that is too far":    {follower, Message{Kind: MsgHeartbeat, From: 1, Term: 4 + maxTermsAhead}},
-		"a late request to sleep":   {follower, Message{Kind: MsgSleep, From: 1, Term: 3, Index: 7, LogTerm: 3, Commit: 7, Context: 4}},
+		"a late request to sleep": {
+			follower, Message{Kind: MsgSleep, From: 1, Term: 3, Index: 7, LogTerm: 3, Commit: 7, Context: 4},
+		},
 		"a change of members": {follower, Message{
 			Kind: MsgAppend, From: 1, Term: 3, Index: 7, LogTerm: 3,
 			Entries: []Entry{{Index: 8, Term: 3, Kind: EntryConfig, Data: config.AppendBinary(nil)}},
@@ -132,7 +134,8 @@ func TestANoteChangesNothing(t *testing.T) {
 	var states [2]string
 	for i, note := range [][]byte{nil, []byte("note")} {
 		s := newSolo(t, Config{}, voters(1, 2, 3))
-		s.hear(Message{Kind: MsgAppend, From: 2, Term: 2, Index: 1, LogTerm: 1, Entries: []Entry{{Index: 2, Term: 2}}, Note: note})
+		entries := []Entry{{Index: 2, Term: 2}}
+		s.hear(Message{Kind: MsgAppend, From: 2, Term: 2, Index: 1, LogTerm: 1, Entries: entries, Note: note})
 		for _, reply := range s.sync() {
 			states[i] += string(AppendMessage(nil, &reply))
 		}
