@@ -254,7 +254,8 @@ func (s *states) committed(ctx context.Context, record *catalog.Group) (index ui
 	return index, err
 }
 
-// complete returns the nodes whose members have the last entry of their group, this one first, and those last that would have to be loaded. It returns none if that is not known.
+// complete returns the nodes whose members have the last entry of their group. This one comes first, and those that
+// would have to fold a tail come last. It returns none if that is not known.
 func (s *states) complete(g *catalog.Group) (nodes []ident.NodeID) {
 	last := lastIndex(g, s.ends)
 	var costly []ident.NodeID

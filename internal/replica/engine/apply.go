@@ -91,9 +91,8 @@ func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err, cause error) err
 
 func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark) {
 	m, info := (*member)(e), atomics.Load(&e.info)
-	asleep := info.Asleep && !info.AwaitsTurn && !m.recallsBehind() // else the next start must look whether all members have everything
-	asleep = asleep && m.host.ctx.Err() == nil                      // a member that is in memory at Close is loaded by the next start, as without this snapshot
-	if asleep && m.applier.UnloadAfter() > 0 && !m.applier.Leadership.HasEffects() {
+	asleep := info.Asleep && !info.AwaitsTurn && m.host.ctx.Err() == nil // a snapshot at Close gets no mark
+	if asleep && m.applier.UnloadAfter() > 0 && m.mayStayOnDisk() {
 		mark = m.applier.MarkAt(index)
 	}
 	return mark

@@ -64,7 +64,7 @@ func (h *Directory) MayHaveCommits() (groups []ident.GroupID) {
 	v := h.members.View()
 	loaded := residency.Loaded[*member](v)
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, _ *residency.Common) {
-		if n.Work == residency.HasErrands || n.Work == residency.WorkUnknown {
+		if n.Work == residency.HasTransaction || n.Work == residency.WorkUnknown {
 			groups = append(groups, g)
 		}
 	})

@@ -181,7 +181,7 @@ func TestHazard71_TheOthersHearOfAFailedLeaderLater(t *testing.T) {
 	c.eventually("the failed member stops waking the others", func() bool {
 		waits := true
 		m := h.member(g1)
-		m.loop.callWait(func() { waits = m.succession.isAwaited() })
+		m.loop.callWait(func() { waits = m.succession().isAwaited() })
 		return !waits
 	})
 	n := 0

@@ -81,7 +81,7 @@ func (m *member) begin(fresh bool, err error) {
 	l := m.loop
 	if err != nil {
 		m.peers.count(m)
-		m.succession.awaitSuccessor(m, firstWakePause)
+		m.succession().awaitSuccessor(m, firstWakePause)
 		m.setFailed(err)
 		info := *m.published()
 		info.Failed, info.Role, info.Leader, info.Asleep = m.failed, consensus.Follower, 0, false // it may have led until it was unloaded

@@ -345,7 +345,7 @@ func (l *eventLoop) step(in *inMessage) {
 		return
 	}
 	if !m.running() {
-		m.succession.hearSuccessor(in.body)
+		m.succession().hearSuccessor(in.body)
 		return
 	}
 	if m.fenced != 0 {

@@ -65,7 +65,6 @@ type member struct {
 	election   election
 	fenced     uint64      // see Info.Fenced
 	rare       *rareFields // nil until one of them is set
-	succession *succession // nil unless it has failed
 
 	// inline is where the core is, and where the slices of a group with one call at a time begin. Among many groups, each allocation of its own that
 	// a call reaches is a cache miss. A whole member fits into a page.
@@ -102,10 +101,11 @@ func (m *member) persisted(ticket uint64) {
 
 // rareFields are those that few members need.
 type rareFields struct {
-	unreported []uint64 // writes that became durable while the member was fenced
-	hurried    uint8    // campaigns of hurryElection since the member last had a leader
-	hurrying   bool     // another one is scheduled
-	unsaved    string   // see Info.Unsaved
+	unreported []uint64    // writes that became durable while the member was fenced
+	hurried    uint8       // campaigns of hurryElection since the member last had a leader
+	hurrying   bool        // another one is scheduled
+	unsaved    string      // see Info.Unsaved
+	succession *succession // nil unless it has failed
 }
 
 func (m *member) openRare() *rareFields {
@@ -201,7 +201,7 @@ func (m *member) fail(reason error) {
 	// If the disk of this node has failed, the others notice that the node is silent. Very many groups would elect at once if each were woken.
 	if m.role == consensus.Leader && !m.host.failed.Load() {
 		m.expectSuccessor(m.term, m.core.Configuration().All())
-		m.succession.awaitSuccessor(m, firstWakePause)
+		m.succession().awaitSuccessor(m, firstWakePause)
 	}
 	m.failWaiting(m.failed)
 	m.peers.count(m)

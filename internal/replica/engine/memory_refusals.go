@@ -77,8 +77,11 @@ func (h *loader) loadedForBackup(ctx context.Context, g ident.GroupID) (*member,
 
 // delaysAppointment reports whether an unloaded member with a due time must stay on disk for now. Its timers may start
 // more effects. Besides, a member that is loaded ahead of its time cannot leave until then, so that is done only while
-// there is room.
+// there is room. An open transaction never waits, because it holds locks in other groups.
 func (h *loader) delaysAppointment(u *residency.Unloaded) bool {
+	if u.Work == residency.HasTransaction || u.Work == residency.WorkUnknown {
+		return false
+	}
 	return h.memory.RefusesPossibleWork(u.Common.Type) || (h.memory.IsFullOfCalled() && u.Due > h.clock.Now().UnixNano())
 }
 

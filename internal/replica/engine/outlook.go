@@ -27,8 +27,8 @@ func (m *member) outlook() records.Outlook {
 	switch {
 	case !m.fitsRecord() || mark.Index == 0:
 		return records.Outlook{Kind: records.Unusual}
-	case a.Ledger().Errands:
-		return records.Outlook{Kind: records.Owing}
+	case a.Ledger().Errands && a.Ledger().Transacts:
+		return records.Outlook{Kind: records.Transacting}
 	case a.Leadership.HasEffects():
 		return records.Outlook{Kind: records.Busy}
 	}
@@ -42,6 +42,19 @@ func (m *member) fitsRecord() bool {
 	inUse := a.Sealed() == 0 && !a.Ledger().Dormant && !a.AwaitsRestore() && a.TimerTrouble() == nil
 	maySleep := a.UnloadAfter() > 0 && a.Config().ElectionTimeout >= liveness.NodeTimeout
 	return a.IsObject() && inUse && maySleep && a.Snapshots.SnapshotSize() <= durable.LongSnapshot
+}
+
+// mayFollowAsRecord reports whether the member's record may use the rules of consensus.Record. That of a leader does
+// not follow, but it is folded like the others.
+func (m *member) mayFollowAsRecord() bool {
+	_, follows := m.core.Record()
+	return m.fitsRecord() && (follows || m.role == consensus.Leader && !m.core.Configuration().Joint())
+}
+
+// mayStayOnDisk reports whether a start could leave the member on disk, as far as its effects and the other members go.
+// Any goroutine may call it.
+func (m *member) mayStayOnDisk() bool {
+	return !m.recallsBehind() && !m.applier.Leadership.HasEffects()
 }
 
 // addOutlook adds the outlook to a leader's message if that says that the whole log is committed.
@@ -74,7 +87,7 @@ func (m *member) tellCommit() {
 // logMark returns the mark with which the next start can leave a sleeping member on disk. It is not set if the start
 // must look at the log or the state.
 func (m *member) logMark() wal.Mark {
-	if !m.running() || !m.core.Asleep() || m.recallsBehind() {
+	if !m.running() || !m.core.Asleep() || !m.mayStayOnDisk() {
 		return wal.Mark{}
 	}
 	o := m.outlook()

@@ -183,7 +183,7 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 		m.expectSuccessor(info.Term, config.All())
 	}
 	if oserror.Is(err, syscall.EMFILE, syscall.ENFILE) { // too many open files: that passes
-		m.succession.wakeOthers(m)
+		m.succession().wakeOthers(m)
 		h.failLoad(g, fmt.Errorf("group %q: load its member: %w: %w", u.Name, err, ErrStopped))
 		return
 	}
@@ -194,8 +194,9 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 	h.loadTime.Add(h.exec.Monotonic() - began)
 }
 
-// loadOthers makes the followers read their states while the leader reads its own. It asks them to sleep, which a member must be
-// loaded to answer. Any other message would wake them, and they might elect another leader meanwhile.
+// loadOthers makes the followers read their states while the leader reads its own. It asks them to sleep, which the
+// record of a large state cannot answer. Any other message would wake them, and they might elect another leader
+// meanwhile.
 func (h *loader) loadOthers(leader *Spec, core *consensus.Core, u *residency.Unloaded) {
 	term, _ := core.TermOf(u.Index)
 	sleep := consensus.Message{Kind: consensus.MsgSleep, Term: core.Term(), Index: u.Index, LogTerm: term, Commit: u.Index, Context: u.Round}
@@ -233,10 +234,18 @@ type succession struct {
 }
 
 func (m *member) expectSuccessor(led uint64, others []consensus.Member) {
-	if m.succession == nil {
-		m.succession = new(succession)
+	if m.openRare().succession == nil {
+		m.rare.succession = new(succession)
 	}
-	*m.succession = succession{led, others}
+	*m.rare.succession = succession{led, others}
+}
+
+// succession returns nil unless the member has failed.
+func (m *member) succession() *succession {
+	if m.rare == nil {
+		return nil
+	}
+	return m.rare.succession
 }
 
 // isAwaited reports whether the others have yet to elect a successor. s may be nil.
@@ -279,7 +288,8 @@ func (s *succession) hearSuccessor(body []byte) {
 	}
 }
 
-// recordOf returns the record of an unloaded member. If it is read and is damaged, the member fails and keeps what is known of it.
+// recordOf returns the stored spec of an unloaded member. If it is read and is damaged, the member fails and keeps what
+// is known of it.
 func (h *Directory) recordOf(g ident.GroupID, u *residency.Unloaded) (durable.Record, error) {
 	known := durable.Record{Spec: Spec{Group: g, Member: u.Common.Member, Name: u.Name, Type: u.Common.Type}}
 	if u.Origin != nil {

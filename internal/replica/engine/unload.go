@@ -202,7 +202,7 @@ func (m *member) saveBeforeLeaving() (waits bool) {
 		t.Leader = m.published().Leader
 		t.Boot = h.Health.peers.Of(t.Leader).Boot
 	}
-	startLoads := mark.Index == 0 || m.recallsBehind() || a.Leadership.HasEffects()
+	startLoads := mark.Index == 0 || !m.mayStayOnDisk()
 	switch {
 	case stored && (startLoads || m.disk.Mark().Equal(mark)):
 		return false
@@ -236,7 +236,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested) {
 			LeaderBoot: cmp.Or(m.leaderBoot, h.Health.peers.Of(info.Leader).Boot),
 			Sealed:     info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.log.unlogged, Leases: m.core.UsesLeases(),
 			Promise: uint64(m.core.PromiseTicks()), TimerTrouble: a.TimerTrouble(),
-			Follows: m.fitsRecord() && !m.core.Configuration().Joint(),
+			Follows: m.mayFollowAsRecord(),
 		},
 	}
 	if a.Leadership.HasEffects() {

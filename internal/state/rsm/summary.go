@@ -16,6 +16,7 @@ type Summary struct {
 	ReadsWait bool        // the holder may have taken effect already
 	Errands   bool        // the leader has something to send, see package coordinator
 	Urgent    bool        // among that is more than decisions and a participant's lock, which are mostly taken care of
+	Transacts bool        // it has a lock, or a decision that participants may not have heard
 	Dormant   bool        // see package lifecycle
 	Life      uint64      // likewise
 	Frozen    bool        // see ledger.Ledger.Frozen
@@ -38,6 +39,7 @@ func (s *State) Summary() Summary {
 	sum.ReadsWait = l.Locked() && !sum.Holder.IsHold() && (!coordinates || transaction.ConfirmsFacts(l))
 	sum.Errands = (l.HasErrands() || unreported) && s.Sealed == 0
 	sum.Urgent = coordinates || sum.Holder.IsHold() || l.Count(ledger.RecordPair)+l.Count(ledger.RecordClosing) > 0 || unreported
+	sum.Transacts = sum.Holder != (protocol.ID{}) || l.Count(ledger.RecordDecision) > 0
 	sum.Policy = crc32.ChecksumIEEE(l.Get(ledger.IndexesKey))
 	sum.Inherited = s.Effects.Len() > 0 && s.Effects.Attached() == 0
 	if sum.Dormant && !sum.Frozen && !l.AwaitsOthers() && !s.owesEffects() {

@@ -27,7 +27,7 @@ var quietMutants = []Mutant{
 	},
 	{
 		Name: "quiet-leader-fails-and-tells-nobody", Hazard: 190, File: "internal/replica/engine/member.go", Level: ByTest,
-		Old: "\t\tm.succession.awaitSuccessor(m, firstWakePause)\n", New: "",
+		Old: "\t\tm.succession().awaitSuccessor(m, firstWakePause)\n", New: "",
 		Why: "a simulated member fails only with its disk, and its node is then restarted", CaughtBy: "./internal/replica/engine -run ^TestHazard190_",
 	},
 	{

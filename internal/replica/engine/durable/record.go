@@ -78,7 +78,7 @@ func (s *Spec) FirstLeader() consensus.MemberID {
 }
 
 // An IdleMark on disk says that a member had nothing to do when its log ended at an index, at least until something was due. If the log still ends
-// there, a start leaves the member on disk. The mark is part of a snapshot, of the member's record, or of its log.
+// there, a start leaves the member on disk. The mark is part of a snapshot, of the member's stored spec, or of its log.
 type IdleMark struct {
 	Index uint64 // 0: there is none
 	Due   store.Due

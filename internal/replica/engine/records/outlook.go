@@ -23,11 +23,11 @@ type Outlook struct {
 type OutlookKind uint8
 
 const (
-	Unknown OutlookKind = iota // the message has no outlook
-	Idle                       // nothing happens before a time
-	Busy                       // effects are pending
-	Owing                      // messages or transactions are pending, and perhaps effects
-	Unusual                    // a record cannot describe the group, so its members must be loaded
+	Unknown     OutlookKind = iota // the message has no outlook
+	Idle                           // nothing happens before a time
+	Busy                           // effects or messages are pending
+	Transacting                    // a transaction is open, and perhaps effects or messages are pending
+	Unusual                        // a record cannot describe the group, so its members must be loaded
 )
 
 // AppendTo encodes the outlook as the Note of a consensus.Message.
@@ -62,8 +62,8 @@ func (o Outlook) Work() residency.Work {
 		return residency.NoWork
 	case Busy:
 		return residency.HasEffects
-	case Owing:
-		return residency.HasErrands
+	case Transacting:
+		return residency.HasTransaction
 	}
 	return residency.WorkUnknown
 }

@@ -10,7 +10,7 @@ var someOutlooks = []Outlook{
 	{Kind: Idle},
 	{Kind: Idle, At: 1 << 60, Mark: store.Due{Time: 1 << 59, Timer: 1 << 60, Timers: 3}},
 	{Kind: Busy},
-	{Kind: Owing},
+	{Kind: Transacting},
 	{Kind: Unusual},
 }
 

@@ -50,6 +50,7 @@ type Node struct {
 	mu       sync.Mutex
 	sweeping bool            // a batch is in flight. It owns round
 	round    []ident.GroupID // what is left of it
+	began    int64           // how many tails the round had at first, 0 between rounds
 	due      float64         // how many tails the sweep is behind its usual pace
 }
 
@@ -76,8 +77,9 @@ func (n *Node) Sweep() {
 	count, _ := n.Members.Tails()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	batch := float64(min(count, foldsAtOnce))
-	n.due = min(n.due+float64(count)*float64(liveness.HeartbeatInterval)/float64(sweepTime), batch)
+	all := max(count, n.began) // the pace must not fall as the round goes on
+	batch := float64(min(all, foldsAtOnce))
+	n.due = min(n.due+float64(all)*float64(liveness.HeartbeatInterval)/float64(sweepTime), batch)
 	if count == 0 || n.sweeping || n.lacksSpace() || n.due < batch && !n.exceedsBudget() {
 		return
 	}
@@ -89,6 +91,9 @@ func (n *Node) Sweep() {
 func (n *Node) sweepOn() {
 	if len(n.round) == 0 {
 		n.round = n.Members.WithTails()
+		n.mu.Lock()
+		n.began = int64(len(n.round))
+		n.mu.Unlock()
 	}
 	batch := n.round[:min(len(n.round), foldsAtOnce)]
 	n.round = n.round[len(batch):]
@@ -96,11 +101,11 @@ func (n *Node) sweepOn() {
 		n.Go(n.sweepOn)
 		return
 	}
-	if len(n.round) == 0 {
-		n.round = nil
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if len(n.round) == 0 {
+		n.round, n.began = nil, 0
+	}
 	n.sweeping = false
 }
 

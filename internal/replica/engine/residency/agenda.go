@@ -9,7 +9,7 @@ import (
 )
 
 // agenda has the unloaded members whose groups have something to do at a later time. Shortly before that, the leader is loaded.
-// If there is none, one member is loaded and campaigns. The others stay on disk until a message loads them, and watch the leader's node meanwhile.
+// If there is none, one member is loaded and campaigns. The others vote as records.
 //
 // It goes by the time of the groups, not by the monotonic clock, so that a leap of the clocks moves nothing.
 type agenda struct {

@@ -13,7 +13,7 @@ const (
 	InMemory              // it has a core and a state, and its event loop drives it
 	OnDisk                // it is a record, and nothing is in flight
 
-	// In these stages it is a record too, and its messages wait.
+	// In these stages it is a record too, and its messages wait unless it is Stuck.
 	Writing // entries or a vote are on their way to the log
 	Folding // its tail becomes a snapshot
 	Held    // it moves to another node in a batch
@@ -37,7 +37,7 @@ var stageNames = [...]string{"absent", "in memory", "on disk", "writing", "foldi
 
 func (s Stage) String() string { return stageNames[s] }
 
-// become is the only way to change the stage of a record.
+// become changes the stage of a record. A member becomes a record in setUnloaded, and stops being one with its row.
 func (r *unloadedRow) become(next Stage) {
 	if !slices.Contains(transitions[r.stage], next) {
 		panic(fmt.Sprintf("group %s: a member that is %s cannot become %s", r.group, r.stage, next))

@@ -154,7 +154,7 @@ func (t *Table) Remove(g ident.GroupID, m Member, u *Unloaded) {
 	t.setUnloaded(g, u)
 }
 
-// ForgetOrigin makes the next load of a member read its record.
+// ForgetOrigin makes the next load of a member read its stored spec.
 func (t *Table) ForgetOrigin(g ident.GroupID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

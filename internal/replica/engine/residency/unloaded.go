@@ -21,7 +21,7 @@ type Unloaded struct {
 	Name   string
 	Nodes  Nodes
 	Common *Common
-	Origin *Origin // nil if only the record has it, or if that has more
+	Origin *Origin // nil if only the stored spec has it, or if that has more
 }
 
 // Numbers is the part of an Unloaded that has no pointers.
@@ -43,10 +43,10 @@ type Numbers struct {
 type Work uint8
 
 const (
-	NoWork      Work = iota
-	HasEffects       // the record is due, but waits while its leader runs
-	HasErrands       // likewise, and messages or transactions are pending too
-	WorkUnknown      // the leader has not yet said what follows from the last entries
+	NoWork         Work = iota
+	HasEffects          // effects or messages are pending: the record is due, but waits while its leader runs
+	HasTransaction      // likewise, and a transaction is open
+	WorkUnknown         // the leader has not yet said what follows from the last entries
 )
 
 // Last returns the index of the last entry.
@@ -162,7 +162,7 @@ func (u *Unloaded) AllNodes() iter.Seq2[ident.NodeID, bool] {
 }
 
 // Origin is the part of a Spec that says how a group began. In a small fleet a million groups have only a few different ones. If a member's origin stays
-// in memory, loading it does not read its record, which would be another page of the disk.
+// in memory, loading it does not read its stored spec, which would be another page of the disk.
 type Origin struct {
 	config string
 	voters string // peerBytes for each
