@@ -2,7 +2,6 @@ package group
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
@@ -74,10 +73,7 @@ func (x *globalIndex) describe(ctx context.Context, c Caller, fresh bool) (globa
 	}
 	result, err := readIndex(ctx, c,
 		&globalindex.Read{Verb: globalindex.Describe, Type: x.source.typeName, Shape: x.declared().Shape, Fresh: fresh})
-	switch {
-	case errors.Is(err, ErrInvalidArgument): // from a node of release 6
-		return globalindex.Written{}, nil
-	case err != nil || result.Written == nil:
+	if err != nil || result.Written == nil {
 		return globalindex.Written{}, err
 	}
 	return *result.Written, nil

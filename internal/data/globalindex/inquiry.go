@@ -40,7 +40,6 @@ type Finding struct {
 	Rows []Row `msgpack:"r"` // several if a unique key has duplicates
 	// Unsettled says that an absence is no proof, because a lock or a rewind may still add the row.
 	Unsettled bool `msgpack:"u,omitempty"`
-	Held      bool `msgpack:"h,omitempty"` // that lock is the one of Probed.Holder; only release 7 reads it
 
 	// These answer Probe.Pending.
 	Changer []byte `msgpack:"c,omitempty"` // the first transaction whose lock takes or frees the key

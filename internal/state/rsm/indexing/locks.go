@@ -14,18 +14,12 @@ import (
 
 // mayGet reports whether the object may get a unique key without another claim. A rewind has reserved its keys, and a lock holds back the change of its entry.
 func (v *view) mayGet(index string, key []byte) bool {
-	_, locked := v.takerOf(index, key)
-	return locked || v.Ledger.Frozen()
-}
-
-// takerOf returns the first transaction whose lock gives the object a unique key.
-func (v *view) takerOf(index string, key []byte) (taker protocol.ID, found bool) {
 	for _, w := range v.pendingWrites() {
 		if _, added := w.added[globalindex.Key{Index: index, Key: string(key)}]; added && w.isLock() && !w.ends {
-			return w.transaction, true
+			return true
 		}
 	}
-	return taker, false
+	return v.Ledger.Frozen()
 }
 
 // addPending adds to a finding which write is about to change whether the object has the key.

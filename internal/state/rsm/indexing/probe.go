@@ -86,8 +86,7 @@ func (v *view) probeWithProof(p *globalindex.Probe) globalindex.Probed {
 	}
 	for i := 0; p.Shape.Unique && i < len(a.Found); i++ {
 		f, key := &a.Found[i], p.Places[i].Key
-		taker, locked := v.takerOf(p.Shape.Name, key)
-		f.Unsettled, f.Held = v.mayGet(p.Shape.Name, key), locked && taker == a.Holder
+		f.Unsettled = v.mayGet(p.Shape.Name, key)
 		if p.Pending {
 			v.addPending(f, globalindex.Key{Index: p.Shape.Name, Key: string(key)})
 		}
