@@ -84,3 +84,34 @@ func TestTheSweepKeepsItsPaceWhileTheTailsDwindle(t *testing.T) {
 		}
 	})
 }
+
+// A deploy adds RemoveAfter. The last node with the old build leads some calls, and then stops.
+func TestRecordsFollowTheRemoveAfterOfTheirOwnBuild(t *testing.T) {
+	Synctest(t, func(t *testing.T) {
+		define := func(after time.Duration) (group.Type, *group.Operation0[int, int]) {
+			d := group.DefineObject("cart", func() *int { return new(int) }).OnDemand(group.OnDemand{RemoveAfter: after})
+			return d, group.Command0(d, "add", func(n *int) (int, error) { *n++; return *n, nil })
+		}
+		before, add := define(0)
+		after, _ := define(3 * time.Minute)
+		f := startWithoutMemory(t, 3, before)
+		touch := func() {
+			for cart := range 12 {
+				if _, err := add.Call(t.Context(), f.Node(0), fmt.Sprint("cart/", cart)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(70 * time.Second)
+		}
+		touch()
+		f.Deploy(1, after)
+		f.Deploy(2, after)
+		touch()
+		touch()
+		f.Stop(0)
+		time.Sleep(4 * time.Minute)
+		if left, err := f.Node(1).ListGroups(t.Context(), fleet.GroupFilter{}, "", 100); err != nil || len(left) > 0 {
+			t.Errorf("%d carts are left: %v", len(left), err)
+		}
+	})
+}

@@ -252,6 +252,8 @@ func NewHost(c HostConfig) (*Host, error) {
 		h.appliers.SendEntries = c.Indexes.SendEntries
 	}
 	h.Lifecycle.resting.Objects = objectTypes(c.Types)
+	h.loader.records.DueOfMark = dueOfMarks(c.Types)
+	h.Lifecycle.resting.DueOfMark = h.loader.records.DueOfMark
 	for i := range c.Loops {
 		h.loops = append(h.loops, newLoop(h, i))
 	}

@@ -95,7 +95,6 @@ func TestABackupLoadsNothingWhileCallsAreRefused(t *testing.T) {
 	o := newCrampedObject(t)
 	o.add(g1+1, "tally", quick, 1) // it stays in memory
 	o.commandAt(1, g1+1, behavingCommand("step"))
-	o.growLeadersTail()
 	h := o.host(1)
 	patch := func() error {
 		_, state, err := h.Snapshots.OpenPatch(t.Context(), g1, math.MaxUint64, "")
@@ -104,24 +103,23 @@ func TestABackupLoadsNothingWhileCallsAreRefused(t *testing.T) {
 		}
 		return err
 	}
-	small := func() error {
-		_, err := h.Snapshots.ReadSmall(t.Context(), g1, applier.SmallRead{Cut: math.MaxUint64, Limit: 64 << 10})
-		return err
-	}
-	for _, read := range []func() error{patch, small} {
-		o.eventually("the read is refused", func() bool { // a garbage collection may come between
+	// This may take a few attempts: a garbage collection may correct the size of the heap, and the first tail has an
+	// entry that only the program can apply.
+	withoutMemory := func(what string, read func() bool) {
+		o.eventually(what, func() bool {
+			o.growLeadersTail()
 			loads := o.counts(1).Loads
 			h.memory.FollowHeap(950<<20, 1000<<20)
-			if errors.Is(read(), errortable.ErrMemoryShort) {
-				return o.counts(1).Loads == loads
-			}
-			h.memory.FollowHeap(100<<20, 1000<<20)
-			o.growLeadersTail()
-			return false
+			defer h.memory.FollowHeap(100<<20, 1000<<20)
+			return read() && o.counts(1).Loads == loads
 		})
 	}
-	h.memory.FollowHeap(100<<20, 1000<<20)
-	if err := small(); err != nil {
+	withoutMemory("a patch is refused", func() bool { return errors.Is(patch(), errortable.ErrMemoryShort) })
+	withoutMemory("the record gives its whole state", func() bool {
+		s, err := h.Snapshots.ReadSmall(t.Context(), g1, applier.SmallRead{Cut: math.MaxUint64, Limit: 64 << 10})
+		return err == nil && len(s.Body) > 0
+	})
+	if err := patch(); errors.Is(err, errortable.ErrMemoryShort) {
 		t.Errorf("with enough memory: %v", err)
 	}
 }

@@ -2,15 +2,19 @@ package engine
 
 import (
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -113,4 +117,19 @@ func objectTypes(types []group.Type) map[string]bool {
 		}
 	}
 	return names
+}
+
+// dueOfMarks returns applier.DueOfMark for the types of this build. It knows nothing about other types.
+func dueOfMarks(types []group.Type) func(typeName string, mark store.Due) (due int64, known bool) {
+	removeAfter := make(map[string]func() time.Duration)
+	for _, t := range types {
+		removeAfter[t.TypeName()] = sync.OnceValue(func() time.Duration { return program.RemoveAfter(t.NewMachine()) })
+	}
+	return func(typeName string, mark store.Due) (int64, bool) {
+		after := removeAfter[typeName]
+		if after == nil {
+			return 0, false
+		}
+		return applier.DueOfMark(mark, after())
+	}
 }

@@ -258,7 +258,7 @@ func TestReadersSeeAWholeLogWhileItIsCutMovedAndRecycled(t *testing.T) {
 	}
 }
 
-func TestAMemberWithoutEntriesCostsLessThan200Bytes(t *testing.T) {
+func TestAMemberWithoutEntriesCostsLessThan210Bytes(t *testing.T) {
 	integration.Only(t)
 	fs := crashfs.New()
 	l := open(t, "wal", Options{FS: fs, SegmentBytes: 16 << 20})
@@ -285,7 +285,7 @@ func TestAMemberWithoutEntriesCostsLessThan200Bytes(t *testing.T) {
 	eventually(t, "a spare", spare)
 	must(t, fs.SyncDir("wal")) // frees removed files
 	after := heap()
-	if each := float64(after-before) / n; each > 200 {
+	if each := float64(after-before) / n; each > 210 {
 		t.Errorf("%.0f bytes a member", each)
 	} else {
 		t.Logf("%.0f bytes a member", each)

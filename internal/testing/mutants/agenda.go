@@ -14,7 +14,7 @@ var agendaMutants = []Mutant{
 	},
 	{
 		Name: "restart-forgets-the-timers-on-disk", Hazard: 210, File: "internal/replica/engine/resting/resume.go",
-		Old: "Due: applier.DueAfterStart(mark.Due, typ.removeAfter),", New: "Due: 0 * applier.DueAfterStart(mark.Due, typ.removeAfter),", CaughtBy: unloadedTimersFire,
+		Old: "Due: due,", New: "Due: 0 * due,", CaughtBy: unloadedTimersFire,
 	},
 	{
 		Name: "record-lacks-what-is-due", Hazard: 210, File: "internal/replica/engine/durable/member.go", Level: ByTest,

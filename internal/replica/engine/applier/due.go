@@ -51,12 +51,13 @@ func (a *Applier) UnusedAt() int64 {
 
 func endsUnusedAt(time, removeAfter int64) int64 { return time + removeAfter + removeAfter/4 }
 
-// DueAfterStart is NextDue for a member that a start has left on disk.
-func DueAfterStart(d store.Due, removeAfter time.Duration) int64 {
+// DueOfMark is NextDue for a record, in a build with the given RemoveAfter. Another build may have made the mark. If
+// that had no RemoveAfter, the mark lacks the time of the group, and only a loaded member knows when it is due.
+func DueOfMark(d store.Due, removeAfter time.Duration) (due int64, known bool) {
 	if d.Timers > 0 || removeAfter == 0 {
-		return d.Timer
+		return d.Timer, true
 	}
-	return rsm.Earliest(d.Timer, endsUnusedAt(d.Time, int64(removeAfter)))
+	return rsm.Earliest(d.Timer, endsUnusedAt(d.Time, int64(removeAfter))), d.Time != 0
 }
 
 // IsWatched reports whether any query is watched through this member.

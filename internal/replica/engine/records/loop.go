@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -122,6 +123,13 @@ func (l *Loop) decide(m *residency.Message, outlook *Outlook) bool {
 	record := d.Raft()
 	if !c.Follows || c.Leads() || !d.Nodes.HasVoter(record.ID, l.Node.ID) || !d.Nodes.HasVoter(msg.From, from) {
 		return false
+	}
+	if outlook.Kind == Idle { // the leader may have another build
+		due, known := l.Node.DueOfMark(c.Type, outlook.Mark)
+		if !known {
+			return false
+		}
+		outlook.At = rsm.Earliest(outlook.At, due)
 	}
 	leaderIsGone := record.Leader != 0 && !l.Node.Peers.Runs(c.LeaderNode, c.LeaderBoot)
 	if leaderIsGone {

@@ -13,7 +13,7 @@ import (
 // that tell of the last commit. So a follower need not understand timers, effects or transactions.
 type Outlook struct {
 	Kind OutlookKind
-	// These are set if the group is Idle. At is when it is due, in ns since 1970, or 0 for never. Mark lets a start
+	// These are set if the group is Idle. At is when it is due, in ns since 1970, or 0 for never. Mark lets a record
 	// compute that time for its own build.
 	At   int64
 	Mark store.Due

@@ -22,6 +22,8 @@ type Node struct {
 	Add   func(ident.GroupID, *residency.Unloaded) // see residency.Table.AddUnloaded
 	// Objects has the names of the types whose groups are objects.
 	Objects map[string]bool
+	// DueOfMark is applier.DueOfMark for a declared type.
+	DueOfMark func(typeName string, mark store.Due) (due int64, known bool)
 }
 
 // mayFollow reports whether the record of a member that was not loaded yet may take messages. Only a core knows what a

@@ -1,17 +1,13 @@
 package resting
 
 import (
-	"time"
-
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/crashloop"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -23,7 +19,6 @@ type Resumer struct {
 	hooks    map[string]*group.Hooks
 	deaths   *crashloop.Folder
 
-	types   map[string]restingType
 	configs map[string]knownConfig
 	leases  map[string]durable.Lease // by the encoded settings
 	latest  int64                    // time of any group: the clocks may have been set back
@@ -38,18 +33,13 @@ func (n *Node) NewResumer(
 ) *Resumer {
 	return &Resumer{
 		node: n, declared: types, hooks: hooks, deaths: deaths,
-		types: make(map[string]restingType), configs: make(map[string]knownConfig),
-		leases: make(map[string]durable.Lease),
+		configs: make(map[string]knownConfig),
+		leases:  make(map[string]durable.Lease),
 	}
 }
 
 // Latest returns the latest time of any group that Leave has listed.
 func (w *Resumer) Latest() int64 { return w.latest }
-
-type restingType struct {
-	mayRest     bool
-	removeAfter time.Duration
-}
 
 type knownConfig struct {
 	consensus.Configuration
@@ -71,12 +61,8 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	if _, aside := w.deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {
 		return false
 	}
-	typ, known := w.types[r.Type]
-	if !known {
-		if t := w.declared[r.Type]; t != nil && w.hooks[r.Type] == nil {
-			typ = restingType{true, program.RemoveAfter(t.NewMachine())}
-		}
-		w.types[r.Type] = typ
+	if w.declared[r.Type] == nil || w.hooks[r.Type] != nil {
+		return false
 	}
 	logged, ok := wal.Recovered{}, hasLog
 	if ok {
@@ -86,10 +72,11 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		logged = wal.Recovered{State: wal.State{Term: s.VoteTerm, Vote: s.Vote}, Base: s.Index, Last: s.Index}
 	}
 	mark, inLog := markAtEnd(&r, s, &logged)
-	if mark.Index == 0 || !typ.mayRest {
+	if mark.Index == 0 {
 		return false
 	}
-	if typ.removeAfter != 0 && mark.Due.Time == 0 { // the build that wrote the mark had no RemoveAfter
+	due, known := n.DueOfMark(r.Type, mark.Due)
+	if !known {
 		return false
 	}
 	config, known := w.configs[string(s.Config)]
@@ -104,7 +91,8 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	n.Peers.Count(config.others, nil, n.Disk.Exec.Monotonic)
 	w.latest = max(w.latest, mark.Due.Time)
 	numbers := residency.Numbers{
-		Index: logged.Last, ConfigIndex: s.ConfigIndex, Size: s.Size, Due: applier.DueAfterStart(mark.Due, typ.removeAfter), Timers: residency.CountTimers(int64(mark.Due.Timers)),
+		Index: logged.Last, ConfigIndex: s.ConfigIndex, Size: s.Size, Due: due,
+		Timers: residency.CountTimers(int64(mark.Due.Timers)),
 	}
 	w.common = residency.Common{
 		Type: r.Type, Member: r.Member, Term: logged.State.Term,
