@@ -32,7 +32,7 @@ var indexMutants = []Mutant{
 	foundInIndexes("proof-ignores-stamps", indexCalls,
 		"f.Unsettled || a.Stamp.Before(entries[i].Stamp) {\n\t\t\tcontinue\n\t\t}", "f.Unsettled {\n\t\t\tcontinue\n\t\t}\n\t\ta.Stamp = entries[i].Stamp", "calls"),
 	foundInIndexes("proof-ignores-locks", indexLocks,
-		"return locked || v.Ledger.Frozen()", "return locked && false || v.Ledger.Frozen()", "calls"),
+		"added && w.isLock() && !w.ends {", "added && false {", "calls"),
 	foundInIndexes("late-proof-removes-a-newer-entry", indexShard,
 		"if !found || !proof.Disproves(&r.Entry) {", "if !found {", "calls"),
 	foundInIndexes("claim-keeps-the-older-stamp", indexShard,
