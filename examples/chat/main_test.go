@@ -245,10 +245,14 @@ func (s *service) chat(firstBuild, padding string, changes uint64, restarts []re
 	var said [8][]Post
 	var total atomic.Uint64
 	var enough atomic.Bool
+	// A channel keeps at most 64 MiB of results for idempotency keys, so the load must not grow with the test's duration.
+	var allowed atomic.Uint64
+	allowMore := func() { allowed.Store(total.Load() + 3*changes) }
 	for u := range said {
 		call[User](s, "POST", fmt.Sprintf("/users?name=u%d&address=a%[1]d", u))
 		writers.Go(func() {
 			for n := 0; !enough.Load(); n++ {
+				s.await(func() bool { return total.Load() < allowed.Load() || enough.Load() })
 				p := call[Post](s, "POST", fmt.Sprintf("/channels/go/posts?address=a%d&text=%[1]d.%d%s", u, n, padding))
 				if total.Add(1); n%8 == 0 {
 					p = call[Post](s, "POST", fmt.Sprintf("/channels/go/posts/%d?address=a%d&text=edited%s", p.Seq, u, p.Text))
@@ -267,8 +271,10 @@ func (s *service) chat(firstBuild, padding string, changes uint64, restarts []re
 	}()
 	for n, r := range restarts {
 		before := total.Load()
+		allowMore()
 		s.await(func() bool { return total.Load() > before+changes })
 		s.between(n)
+		allowMore()
 		for _, i := range r.victims {
 			s.kill(i)
 		}

@@ -36,7 +36,8 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	}
 	// This needs a cancellation at just the right moment, so any change of timing can take it from a pinned seed.
 	const halfRewound = "objects that a canceled rewind has changed"
-	for seed := uint64(1); reached[halfRewound] == 0 && seed <= 10; seed++ {
+	const untouched = "objects that a canceled rewind has left"
+	for seed := uint64(1); (reached[halfRewound] == 0 || reached[untouched] == 0) && seed <= 10; seed++ {
 		try(pastCase{past.Cancels, seed})
 	}
 	for seed := uint64(1); reached["objects that are rewound after a restore"] == 0 && seed <= 20; seed++ { // likewise
@@ -57,7 +58,7 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		"dry runs with states", "dry runs with inserted", "dry runs with updated", "dry runs with deleted", "dry runs with timers",
 		"dry runs with fired", "dry runs with emptied", "dry runs with revived",
 		"recurring timers that go on", "recurring timers that fire again",
-		"rewinds that were canceled in time", halfRewound, "objects that a canceled rewind has left",
+		"rewinds that were canceled in time", halfRewound, untouched,
 		"objects that are rewound after a restore", "objects that are not rewound after a restore", "recoveries of the catalog",
 		"recoveries that lose changes", "answers after a loss of changes",
 		"rewinds beside a canary", "rewinds of the side table", "rewinds across a conversion", "rewinds across a dropped table",
