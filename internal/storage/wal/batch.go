@@ -196,7 +196,7 @@ func (b *Batch) base(kind byte, m Member, base, baseTerm uint64, st *State) {
 func (b *Batch) meta(ml *memberLog, st State, base, baseTerm uint64, version uint32) {
 	b.base(kindMeta, ml.member, base, baseTerm, &st)
 	if b.err == nil {
-		b.copied(&b.records[len(b.records)-1], ml, version)
+		b.copied(&b.records[len(b.records)-1], version)
 	}
 }
 
@@ -210,18 +210,13 @@ func (b *Batch) move(ml *memberLog, entries []Entry, version uint32) {
 		return
 	}
 	q := b.begin(kindMove, 0, ml.member)
-	b.copied(q, ml, version)
+	b.copied(q, version)
 	b.putEntries(q, entries)
 	b.finish(q)
 }
 
-// copied sets the log and the version from which a copy was made. The member may have been
-// deleted and created again since, with a new memberLog.
-func (b *Batch) copied(q *queued, ml *memberLog, version uint32) {
-	ml.uses.Add(1)
-	b.log.members.unuse(q.ml)
-	q.ml, q.version, b.copies = ml, version, true
-}
+// copied sets the version of a member's log from which a copy was made.
+func (b *Batch) copied(q *queued, version uint32) { q.version, b.copies = version, true }
 
 func (b *Batch) fail(err error) {
 	if b.err == nil {

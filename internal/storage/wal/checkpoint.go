@@ -28,13 +28,45 @@ type checkpoint struct {
 	// synced is the last round that was synced before the checkpoint was saved. Recovery
 	// continues after it if the remaining segments hold no frame.
 	synced uint64
+	marked bool // the version is markedVersion
 }
 
 const checkpointBytes = 32
 
+// markedVersion is the format of a log whose records may have marks. Only the checkpoint has this number, because
+// segments are prepared long before their records. A log keeps formatVersion until its first mark, so that a node can
+// go back to its former release during an upgrade.
+const markedVersion = 2
+
+// saveCheckpoint lets the log begin at a segment. Only the keeper calls it, or Close in its place.
+func (l *Log) saveCheckpoint(first uint64) error {
+	c := checkpoint{id: l.id, first: first, synced: l.synced.Load(), marked: l.hasMarks.Load()}
+	err := l.options.Checkpoints.SaveCheckpoint(c.append(nil))
+	if err == nil {
+		l.marked = c.marked
+	}
+	return err
+}
+
+// recordMarks raises the version of the log after its first mark. After a failure, the keeper's next step does.
+func (l *Log) recordMarks() {
+	if l.marked || !l.hasMarks.Load() {
+		return
+	}
+	l.mu.Lock()
+	first := l.segments[0].number
+	l.mu.Unlock()
+	if err := l.saveCheckpoint(first); err != nil {
+		l.logger.Debug("cannot save the checkpoint of the log", "err", err)
+	}
+}
+
 func (c checkpoint) append(dst []byte) []byte {
 	var b [checkpointBytes]byte
 	binary.LittleEndian.PutUint32(b[:], formatVersion)
+	if c.marked {
+		binary.LittleEndian.PutUint32(b[:], markedVersion)
+	}
 	binary.LittleEndian.PutUint64(b[8:], c.id)
 	binary.LittleEndian.PutUint64(b[16:], c.first)
 	binary.LittleEndian.PutUint64(b[24:], c.synced)
@@ -44,9 +76,12 @@ func (c checkpoint) append(dst []byte) []byte {
 
 func decodeCheckpoint(dir string, b []byte) (c checkpoint, err error) {
 	if len(b) >= 4 {
-		if v := binary.LittleEndian.Uint32(b); v != formatVersion {
-			return c, fmt.Errorf("%w: checkpoint of %s has version %d, this program knows %d; use the program version that wrote it", ErrFormat, dir, v, formatVersion)
+		v := binary.LittleEndian.Uint32(b)
+		if v != formatVersion && v != markedVersion {
+			return c, fmt.Errorf("%w: checkpoint of %s has version %d, this program knows up to %d; "+
+				"use the program version that wrote it", ErrFormat, dir, v, markedVersion)
 		}
+		c.marked = v == markedVersion
 	}
 	if len(b) != checkpointBytes || binary.LittleEndian.Uint32(b[4:]) != crc32.Checksum(b[8:], castagnoli) {
 		return c, corrupt(dir, 0, -1, "the log's checkpoint is damaged")

@@ -10,15 +10,16 @@ import (
 
 // FuzzCheckpoint checks that a checkpoint that can be decoded encodes to the same bytes.
 func FuzzCheckpoint(f *testing.F) {
-	first := checkpoint{1, 1, 0}.append(nil)
+	first := checkpoint{id: 1, first: 1}.append(nil)
 	seeds := fuzzseeds.Seeds{}
 	seeds.Bytes("first", first)
-	seeds.Add("high-numbers", checkpoint{1 << 63, 1 << 40, 1 << 50}.append(nil))
+	seeds.Add("high-numbers", checkpoint{id: 1 << 63, first: 1 << 40, synced: 1 << 50}.append(nil))
 	seeds.Add("empty", []byte{})
-	seeds.Add("no-segment", checkpoint{1, 0, 0}.append(nil))
+	seeds.Add("no-segment", checkpoint{id: 1}.append(nil))
 	seeds.Add("version-alone", []byte{9, 0, 0, 0})
 	seeds.Add("old-version", fuzzseeds.With(first, 0, formatVersion-1))
-	seeds.Add("later-version", fuzzseeds.With(first, 0, formatVersion+1))
+	seeds.Add("later-version", fuzzseeds.With(first, 0, markedVersion+1))
+	seeds.Add("marked", fuzzseeds.With(first, 0, markedVersion))
 	fuzzseeds.Keep(f, seeds)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCheckpoint("wal", b)

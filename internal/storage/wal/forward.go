@@ -27,12 +27,12 @@ type retirement struct {
 	segment  *segment
 	spare    bool // the segment will be the next spare
 	pass     int
-	found    int          // members that had live records in the segment when the pass began
-	members  []*memberLog // those of them that were not visited yet
-	owner    *memberLog   // of extents and rest
-	version  uint32       // of owner's log when extents were read from it
-	extents  []extent     // to be read and copied after rest
-	rest     []Entry      // read and not yet copied
+	found    int        // members that had live records in the segment when the pass began
+	members  []Member   // those of them that were not visited yet
+	owner    *memberLog // of extents and rest. The retirement uses it, so that version stays valid
+	version  uint32     // of owner's log when extents were read from it
+	extents  []extent   // to be read and copied after rest
+	rest     []Entry    // read and not yet copied
 	batch    *Batch
 	resumeAt time.Duration // when the next portion may be submitted, 0 at once
 
@@ -86,7 +86,7 @@ func (l *Log) retireStep() (freed bool) {
 		case err != nil:
 			if errors.Is(err, ErrCorrupt) {
 				l.mu.Lock()
-				l.damaged = r.owner
+				l.damaged = new(r.owner.member)
 				l.mu.Unlock()
 			}
 			if !errors.Is(err, ErrClosed) && !errors.Is(err, ErrFailed) && l.stuck != r.segment.number {
@@ -101,6 +101,7 @@ func (l *Log) retireStep() (freed bool) {
 			continue
 		}
 		r.batch.Discard()
+		r.setOwner(l, nil)
 		l.retiring = nil
 		return freed
 	}
@@ -108,12 +109,13 @@ func (l *Log) retireStep() (freed bool) {
 
 // passOver moves the checkpoint past the oldest segment and releases it.
 func (l *Log) passOver(s *segment) bool {
-	if err := l.options.Checkpoints.SaveCheckpoint(checkpoint{id: l.id, first: s.number + 1, synced: l.synced.Load()}.append(nil)); err != nil {
+	if err := l.saveCheckpoint(s.number + 1); err != nil {
 		l.logger.Warn("cannot save the checkpoint of the log; an old segment stays", "segment", l.path(segmentName(s.number)), "err", err)
 		return false
 	}
 	l.mu.Lock()
 	l.segments = append(l.segments[:0], l.segments[1:]...)
+	l.members.setSegments(slices.Clone(l.segments))
 	l.damaged = nil
 	l.mu.Unlock()
 	l.release(s)
@@ -122,27 +124,17 @@ func (l *Log) passOver(s *segment) bool {
 
 // collect starts a pass: it finds the members with live records in the segment.
 func (r *retirement) collect(l *Log) {
-	r.members = r.members[:0]
-	for _, ml := range l.members.all() {
-		ml.mu.Lock()
-		if meta, entries := ml.needs(r.segment); meta || entries {
-			r.members = append(r.members, ml)
-		}
-		ml.mu.Unlock()
-	}
+	r.members = l.members.needing(uint32(r.segment.number))
 	r.found = len(r.members)
-	slices.SortFunc(r.members, func(a, b *memberLog) int { return a.member.compare(b.member) })
+	slices.SortFunc(r.members, Member.compare)
 }
 
-// needs reports whether a member's newest state or base, or some of its entries, are in the
-// oldest segment. ml.mu is held.
-func (ml *memberLog) needs(s *segment) (meta, entries bool) {
-	if !ml.exists {
-		return false, false
+// setOwner ends the use of the former owner, and takes over that of ml.
+func (r *retirement) setOwner(l *Log, ml *memberLog) {
+	if r.owner != nil {
+		l.members.unuse(r.owner)
 	}
-	at := uint32(s.number)
-	meta = ml.stateSegment != 0 && ml.stateSegment <= at || ml.baseSegment != 0 && ml.baseSegment <= at
-	return meta, slices.ContainsFunc(ml.extents, func(e extent) bool { return e.segment == s })
+	r.owner = ml
 }
 
 // fill adds copies to the batch, until it has the size of a portion or the pass is complete.
@@ -165,7 +157,8 @@ func (r *retirement) fill(l *Log) error {
 			}
 			r.rest, r.extents = rest, r.extents[1:]
 		case len(r.members) > 0:
-			r.look(r.members[0])
+			r.setOwner(l, l.members.use(r.members[0]))
+			r.look(r.owner)
 			r.members = r.members[1:]
 		default:
 			return nil
@@ -177,9 +170,9 @@ func (r *retirement) fill(l *Log) error {
 // look copies a member's state and lists its entries that must be copied.
 func (r *retirement) look(ml *memberLog) {
 	ml.mu.Lock()
-	meta, _ := ml.needs(r.segment)
-	state, base, baseTerm, metas := ml.state(), ml.base, ml.baseTerm, ml.metas
-	r.owner, r.version, r.extents = ml, ml.cuts, nil
+	meta := ml.oldestMetaSegment() <= uint32(r.segment.number)
+	state, base, baseTerm, metas := ml.state, ml.base, ml.baseTerm, ml.metas
+	r.version, r.extents = ml.cuts, nil
 	for _, e := range ml.extents {
 		if e.segment == r.segment {
 			r.extents = append(r.extents, e)

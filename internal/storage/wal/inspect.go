@@ -127,11 +127,7 @@ func readLog(dir string, o Options, visit func(uint64, int64, frameID, *record) 
 	r := recovery{dir: dir, fs: o.FS, members: &members, visit: visit}
 	err = r.run(cp, numbers)
 	report := Report{First: cp.first, Torn: r.torn, Spares: len(r.spares), Records: r.records, Bytes: r.bytes}
-	for _, ml := range members.all() {
-		if ml.exists {
-			report.Members++
-		}
-	}
+	report.Members = members.len()
 	if n := len(r.segments); n > 0 {
 		report.Last, report.End = r.segments[n-1].number, r.segments[n-1].end
 	}

@@ -1,7 +1,9 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"syscall"
 	"time"
 
@@ -23,12 +25,28 @@ func (l *Log) wakeKeeper() {
 	}
 }
 
+// shrinkPause is how long the keeper waits before it reacts to a log that has shrunk. Among many members, one does in
+// nearly every round.
+const shrinkPause = 20 * time.Millisecond
+
+// noteShrunk tells the keeper that a segment may have become free.
+func (l *Log) noteShrunk() {
+	if l.options.Manual != nil {
+		l.wakeKeeper()
+		return
+	}
+	select {
+	case l.shrinks <- struct{}{}:
+	default:
+	}
+}
+
 // keep is the keeper's goroutine.
 func (l *Log) keep() {
 	defer close(l.keeperDone)
 	timer := time.NewTimer(retryFull)
 	defer timer.Stop()
-	for {
+	for shrinks := l.shrinks; ; {
 		if l.keeperDue != 0 {
 			timer.Reset(l.keeperDue - l.now())
 		} else {
@@ -39,8 +57,12 @@ func (l *Log) keep() {
 			return
 		case <-l.keeperWake:
 		case <-timer.C:
+		case <-shrinks:
+			shrinks, l.keeperDue = nil, min(cmp.Or(l.keeperDue, math.MaxInt64), l.now()+shrinkPause)
+			continue
 		}
 		l.keepStep()
+		shrinks = l.shrinks
 	}
 }
 
@@ -48,6 +70,7 @@ func (l *Log) keep() {
 // to the time at which it must run again.
 func (l *Log) keepStep() {
 	l.tidy()
+	l.recordMarks()
 	now := l.now()
 	tick := l.retryAt != 0 && now >= l.retryAt
 	if !l.settle(tick) {

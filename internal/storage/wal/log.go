@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -102,7 +103,7 @@ type Log struct {
 	lacksSpace  atomic.Bool  // full is not nil
 	volume      atomic.Int64 // see Volume
 	tight       bool         // the volume will be full soon, see measure
-	damaged     *memberLog   // one of its entries cannot be copied, which keeps the oldest segment
+	damaged     *Member      // one of its entries cannot be copied, which keeps the oldest segment
 	parked      bool         // the writer waits for space
 	retries     uint64       // attempts to find space; a parked writer tries again after each
 	segments    []*segment   // oldest first, the active one last
@@ -123,6 +124,7 @@ type Log struct {
 	gaveUp  bool     // closed without space for a batch: no later batch may be written
 
 	nextNumber uint64        // of the next segment; this and all fields down to keeperDue are used only by the keeper
+	marked     bool          // the checkpoint has markedVersion
 	stuck      uint64        // number of the segment that could not be freed, to log it only once
 	retiring   *retirement   // the oldest segment while it is copied forward
 	retryAt    time.Duration // when to look for space again, 0 never
@@ -130,10 +132,13 @@ type Log struct {
 
 	spoiled atomic.Uint64 // the newest segment in which Verify has found damage; it is freed with all older ones
 
+	hasMarks atomic.Bool // a mark was written, see markedVersion
+
 	erasure atomics.Pointer[Erasure] // the newest one, nil after a full disk
 
 	lazyTimer  *time.Timer
 	keeperWake chan struct{}
+	shrinks    chan struct{} // like keeperWake, but the keeper may take its time
 	stop       chan struct{}
 	writerDone chan struct{}
 	keeperDone chan struct{}
@@ -165,27 +170,18 @@ type Recovered struct {
 
 // Members returns the members of the log, ordered by group and number.
 func (l *Log) Members() []Member {
-	var members []Member
-	for _, ml := range l.members.all() {
-		ml.mu.Lock()
-		if ml.exists {
-			members = append(members, ml.member)
-		}
-		ml.mu.Unlock()
-	}
+	members := l.members.needing(math.MaxUint32)
 	slices.SortFunc(members, Member.compare)
 	return members
 }
 
 // Load returns the durable state of a member, or false if the log does not have the member.
 func (l *Log) Load(m Member) (Recovered, bool) {
-	ml := l.members.get(m)
-	if ml == nil {
-		return Recovered{}, false
-	}
+	ml := l.members.use(m)
+	defer l.members.unuse(ml)
 	ml.mu.Lock()
 	defer ml.mu.Unlock()
-	return Recovered{State: ml.state(), Base: ml.base, BaseTerm: ml.baseTerm, Last: ml.last}, ml.exists
+	return Recovered{State: ml.state, Base: ml.base, BaseTerm: ml.baseTerm, Last: ml.last}, ml.exists
 }
 
 // Submit queues a batch for the writer and returns at once. done is called with nil when the
@@ -335,6 +331,7 @@ func Open(dir string, o Options) (*Log, error) {
 		dir: dir, fs: o.FS, options: o, logger: o.Logger,
 		spareBatches: make(chan *Batch, keptBatches),
 		keeperWake:   make(chan struct{}, 1),
+		shrinks:      make(chan struct{}, 1),
 		stop:         make(chan struct{}),
 		writerDone:   make(chan struct{}),
 		keeperDone:   make(chan struct{}),
@@ -344,6 +341,7 @@ func Open(dir string, o Options) (*Log, error) {
 	if m := o.Manual; m != nil {
 		l.now = func() time.Duration { return time.Duration(m.Monotonic()) }
 		l.random = m.Random
+		l.members.packsAlways = true
 	} else {
 		started := time.Now()
 		l.now = func() time.Duration { return time.Since(started) }
@@ -391,6 +389,7 @@ func (l *Log) Close() error {
 		close(l.stop)
 		<-l.keeperDone
 	}
+	l.recordMarks()
 	l.closeFiles()
 	return l.Err()
 }

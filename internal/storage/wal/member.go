@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -39,25 +40,24 @@ const (
 type memberLog struct {
 	member Member
 
-	mu                 sync.Mutex
-	term, vote, commit uint64 // with idle, a State. That has padding, and there may be a million of these
-	mark               *Mark  // nil unless it is set
-	base, baseTerm     uint64
-	last               uint64
-	extents            []extent // by index, without gaps once recovery is over
-	stateSegment       uint32   // where the newest state was written, 0 never
-	baseSegment        uint32   // where the newest base was written, 0 never
-	cuts               uint32   // changes other than growth: a copied entry may be out of date
-	metas              uint32   // changes of state or base: a copied one may be out of date
+	mu             sync.Mutex
+	state          State
+	base, baseTerm uint64
+	last           uint64
+	extents        []extent // by index, without gaps once recovery is over
+	stateSegment   uint32   // where the newest state was written, 0 never
+	baseSegment    uint32   // where the newest base was written, 0 never
+	cuts           uint32   // changes other than growth: a copied entry may be out of date
+	metas          uint32   // changes of state or base: a copied one may be out of date
 
 	nextBase, nextLast  uint64
 	nextCuts, nextMetas uint32
 	nextExists          bool
 
-	idle   bool
 	exists bool
 	open   bool         // the last extent ends with the newest record, so it may grow
-	uses   atomic.Int32 // batches that point here; it stays in its shard while there are any
+	recent bool         // it was used since its shard last made room. The shard's lock protects this
+	uses   atomic.Int32 // see table.use
 }
 
 // place is where a record was written.
@@ -97,13 +97,13 @@ func (ml *memberLog) apply(r *queued, at place) {
 	case kindDelete:
 		ml.dropAll()
 		ml.exists = false
-		ml.putState(State{})
+		ml.state = State{}
 		ml.base, ml.baseTerm, ml.last = 0, 0, 0
 		ml.stateSegment, ml.baseSegment = 0, 0
 		ml.metas++
 	case kindMeta:
 		ml.exists = true
-		ml.putState(r.state)
+		ml.state = r.state
 		if r.base > ml.base {
 			ml.compact(r.base, r.baseTerm)
 		}
@@ -115,31 +115,8 @@ func (ml *memberLog) apply(r *queued, at place) {
 	}
 }
 
-func (ml *memberLog) state() State {
-	s := State{Term: ml.term, Vote: ml.vote, Commit: ml.commit, Idle: ml.idle}
-	if ml.mark != nil {
-		s.Mark = *ml.mark
-	}
-	return s
-}
-
-// plainMark is the mark of most members, which share it.
-var plainMark = Mark{Set: true}
-
-func (ml *memberLog) putState(s State) {
-	ml.term, ml.vote, ml.commit, ml.idle = s.Term, s.Vote, s.Commit, s.Idle
-	switch {
-	case !s.Mark.Set:
-		ml.mark = nil
-	case s.Mark == plainMark:
-		ml.mark = &plainMark
-	default:
-		ml.mark = new(s.Mark)
-	}
-}
-
 func (ml *memberLog) setState(s State, at place) {
-	ml.putState(s)
+	ml.state = s
 	ml.stateSegment = uint32(at.segment.number)
 	ml.metas++
 }
@@ -190,7 +167,7 @@ func (ml *memberLog) compact(base, baseTerm uint64) {
 		n++
 	}
 	if n == len(ml.extents) {
-		ml.extents, ml.open = nil, false // an empty log keeps no memory
+		ml.dropExtents()
 	} else if n > 0 {
 		kept := copy(ml.extents, ml.extents[n:])
 		clear(ml.extents[kept:])
@@ -245,8 +222,16 @@ func (ml *memberLog) dropAll() {
 	for i := range ml.extents {
 		ml.forget(&ml.extents[i])
 	}
-	ml.extents, ml.open = nil, false
+	ml.dropExtents()
 	ml.cuts++
+}
+
+// dropExtents keeps only the memory of a short list.
+func (ml *memberLog) dropExtents() {
+	if cap(ml.extents) > 2*fewExtents {
+		ml.extents = nil
+	}
+	ml.extents, ml.open = ml.extents[:0], false
 }
 
 func (ml *memberLog) forget(e *extent) {
@@ -274,107 +259,17 @@ func (ml *memberLog) gap() uint64 {
 	return 0
 }
 
-// table finds members. It has shards, so that event loops rarely wait for each other.
-type table struct {
-	shards [64]shard
-	turn   atomic.Uint32 // see some
+// oldestSegment returns the number of the oldest segment that has the member's newest state, its base or one of its
+// entries.
+func (ml *memberLog) oldestSegment() uint32 {
+	oldest := ml.oldestMetaSegment()
+	for i := range ml.extents {
+		oldest = min(oldest, uint32(ml.extents[i].segment.number))
+	}
+	return oldest
 }
 
-type shard struct {
-	mu      sync.RWMutex
-	members map[Member]*memberLog
-}
-
-func (t *table) init() {
-	for i := range t.shards {
-		t.shards[i].members = make(map[Member]*memberLog)
-	}
-}
-
-func (t *table) shard(m Member) *shard {
-	h := (m.Group*0x9e3779b97f4a7c15 + m.ID) * 0xff51afd7ed558ccd
-	return &t.shards[h>>58]
-}
-
-func (t *table) get(m Member) *memberLog {
-	s := t.shard(m)
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.members[m]
-}
-
-// use returns the index of a member, creates it if necessary, and counts the use.
-func (t *table) use(m Member) *memberLog {
-	s := t.shard(m)
-	s.mu.RLock()
-	ml := s.members[m]
-	if ml != nil {
-		ml.uses.Add(1)
-	}
-	s.mu.RUnlock()
-	if ml != nil {
-		return ml
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if ml = s.members[m]; ml == nil {
-		ml = &memberLog{member: m}
-		s.members[m] = ml
-	}
-	ml.uses.Add(1)
-	return ml
-}
-
-// unuse ends a use. A deleted member is removed with its last use.
-func (t *table) unuse(ml *memberLog) {
-	if ml.uses.Add(-1) != 0 {
-		return
-	}
-	ml.mu.Lock()
-	exists := ml.exists
-	ml.mu.Unlock()
-	if exists {
-		return
-	}
-	s := t.shard(ml.member)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ml.mu.Lock()
-	defer ml.mu.Unlock()
-	if !ml.exists && ml.uses.Load() == 0 && s.members[ml.member] == ml {
-		delete(s.members, ml.member)
-	}
-}
-
-// all returns every index, including those of members that do not exist yet.
-func (t *table) all() []*memberLog { return t.some(math.MaxInt) }
-
-// some is like all, but takes no further shard once it has enough. Then the next call begins with that shard.
-func (t *table) some(enough int) []*memberLog {
-	var all []*memberLog
-	first := int(t.turn.Load())
-	for i := range t.shards {
-		if i = (first + i) % len(t.shards); len(all) >= enough {
-			t.turn.Store(uint32(i))
-			break
-		}
-		s := &t.shards[i]
-		s.mu.RLock()
-		for _, ml := range s.members {
-			all = append(all, ml)
-		}
-		s.mu.RUnlock()
-	}
-	return all
-}
-
-func (t *table) len() int {
-	n := 0
-	for i := range t.shards {
-		s := &t.shards[i]
-		s.mu.RLock()
-		n += len(s.members)
-		s.mu.RUnlock()
-	}
-	return n
+// oldestMetaSegment is oldestSegment without the entries.
+func (ml *memberLog) oldestMetaSegment() uint32 {
+	return min(cmp.Or(ml.stateSegment, math.MaxUint32), cmp.Or(ml.baseSegment, math.MaxUint32))
 }

@@ -43,11 +43,9 @@ func (l *Log) Entries(m Member, lo, hi uint64, maxBytes uint64) ([]Entry, error)
 	if lo >= hi {
 		return nil, nil
 	}
-	ml := l.members.get(m)
-	if ml == nil {
-		return nil, l.unreadable(m, lo, hi, ErrUnavailable)
-	}
-	var entries []Entry
+	ml := l.members.use(m)
+	defer l.members.unuse(ml)
+	entries := make([]Entry, 0, min(hi-lo, readAtOnce))
 	left := budget{bytes: maxBytes}
 	for lo < hi && !left.spent {
 		var found [readAtOnce]extent

@@ -31,7 +31,7 @@ type State struct {
 }
 
 // A Mark is a hint for the next start: a member whose log is committed to its end has nothing to do before a time. The
-// log does not interpret it. A reader that does not know marks gets the same log without them.
+// log does not interpret it.
 type Mark struct {
 	Time, Due int64
 	Timers    uint32

@@ -41,7 +41,8 @@ func (l *Log) recover() error {
 	if err := l.fs.SyncDir(l.dir); err != nil {
 		return fmt.Errorf("wal: sync folder: %w", err)
 	}
-	l.id = cp.id
+	l.id, l.marked = cp.id, cp.marked
+	l.hasMarks.Store(cp.marked)
 	first, _ := slices.BinarySearch(numbers, cp.first)
 	r, err := l.read(cp, numbers[first:])
 	if errors.Is(err, ErrCorrupt) {
@@ -69,16 +70,7 @@ func (l *Log) recover() error {
 	if r.torn {
 		l.logger.Info("cut a torn write at the end of the log; it was never reported durable", "segment", l.path(segmentName(l.active.number)), "offset", l.active.end)
 	}
-	all := l.members.all()
-	l.members.init() // most of them may have been deleted, and a map never gets smaller
-	for _, ml := range all {
-		if !ml.exists {
-			continue
-		}
-		l.members.shard(ml.member).members[ml.member] = ml
-		ml.nextExists, ml.nextBase, ml.nextLast = true, ml.base, ml.last
-		ml.nextCuts, ml.nextMetas = ml.cuts, ml.metas
-	}
+	l.members.endRecovery(slices.Clone(l.segments))
 	return l.adoptFree(numbers[:first])
 }
 
@@ -109,6 +101,7 @@ func (l *Log) begin(numbers []uint64) error {
 		return err
 	}
 	l.segments, l.active = []*segment{s}, s
+	l.members.endRecovery([]*segment{s})
 	l.round, l.nextNumber = 1, 2
 	if err := l.options.Checkpoints.SaveCheckpoint(checkpoint{id: l.id, first: 1}.append(nil)); err != nil {
 		return fmt.Errorf("wal: save checkpoint of %s: %w", l.dir, err)
@@ -275,10 +268,12 @@ func (r *recovery) run(cp checkpoint, numbers []uint64) error {
 		r.round = max(r.round, r.sound)
 	}
 	var broken *memberLog
-	for _, ml := range r.members.all() {
-		if ml.exists && ml.gap() != 0 && (broken == nil || ml.member.compare(broken.member) < 0) {
-			broken = ml
-		}
+	for i := range r.members.shards {
+		r.members.shards[i].eachUnpacked(func(ml *memberLog) {
+			if ml.gap() != 0 && (broken == nil || ml.member.compare(broken.member) < 0) {
+				broken = ml
+			}
+		})
 	}
 	if ml := broken; ml != nil {
 		return corrupt(r.dir, 0, -1, "group %016x member %d: entry %d is missing (base %d, last %d)", ml.member.Group, ml.member.ID, ml.gap(), ml.base, ml.last)
@@ -324,7 +319,7 @@ func (r *recovery) segment(s *scanner, seg *segment) error {
 			if rec.kind != kindVoid {
 				ml := r.find(rec.member)
 				r.queued = queued{kind: rec.kind, hasState: rec.hasState, count: rec.count, first: rec.first, base: rec.base, baseTerm: rec.baseTerm, state: rec.state}
-				ml.apply(&r.queued, place{segment: seg, off: uint32(at), size: uint32(size)})
+				r.members.apply(ml, &r.queued, place{segment: seg, off: uint32(at), size: uint32(size)})
 			}
 			r.records++
 			at += int64(size)

@@ -111,7 +111,7 @@ func (l *Log) Heaviest() []Member {
 	damaged, hasSpace := l.damaged, !l.tight && l.full == nil
 	l.mu.Unlock()
 	if damaged != nil {
-		if heaviest = append(heaviest, damaged.member); hasSpace {
+		if heaviest = append(heaviest, *damaged); hasSpace {
 			return heaviest
 		}
 	}
@@ -121,18 +121,16 @@ func (l *Log) Heaviest() []Member {
 	}
 	var all []weighed
 	var sum int64
-	for _, ml := range l.members.some(mostWeighed) {
-		ml.mu.Lock()
+	l.members.sample(mostWeighed, func(ml *memberLog) {
 		w := weighed{member: ml.member}
 		for i := range ml.extents {
 			w.bytes += int64(ml.extents[i].own)
 		}
-		ml.mu.Unlock()
 		if w.bytes > 0 {
 			all = append(all, w)
 			sum += w.bytes
 		}
-	}
+	})
 	slices.SortFunc(all, func(a, b weighed) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), a.member.compare(b.member)) })
 	for left := (sum + 1) / 2; left > 0; all = all[1:] {
 		heaviest = append(heaviest, all[0].member)

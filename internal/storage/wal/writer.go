@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 const (
@@ -153,7 +154,7 @@ func (l *Log) writeRound(work []*Batch) (n int, err error) {
 	}
 	if l.shrunk {
 		l.shrunk = false
-		l.wakeKeeper()
+		l.noteShrunk()
 	}
 	return lay.batches, nil
 }
@@ -295,7 +296,11 @@ func (l *Log) complete(seg *segment, round []*Batch, end int64) {
 		l.options.Manual.tell(b)
 		for i := range b.records {
 			q := &b.records[i]
-			q.ml.apply(q, place{segment: seg, off: uint32(b.at) + q.off, size: q.size})
+			l.members.apply(q.ml, q, place{segment: seg, off: uint32(b.at) + q.off, size: q.size})
+			if q.state.Mark.Set && !l.hasMarks.Load() {
+				l.hasMarks.Store(true)
+				l.wakeKeeper()
+			}
 		}
 	}
 	l.mu.Lock()
@@ -419,6 +424,7 @@ func (l *Log) advance() {
 	l.active = l.spares[0]
 	l.spares = append(l.spares[:0], l.spares[1:]...)
 	l.segments = append(l.segments, l.active)
+	l.members.setSegments(slices.Clone(l.segments))
 	l.mu.Unlock()
 	l.wakeKeeper()
 }

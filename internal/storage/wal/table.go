@@ -1,0 +1,212 @@
+package wal
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/internal/base/atomics"
+)
+
+// A table has the index of each member. It has shards, so that event loops rarely wait for each other.
+//
+// A node may have a million short logs, of which few are in use. So an index that nobody has used for a while is
+// packed into a few bytes, and its next use unpacks it. A *memberLog is therefore valid only between use and unuse.
+type table struct {
+	shards [64]shard
+	count  atomic.Int64  // of the members that exist
+	turn   atomic.Uint32 // see sample
+	// segments has all that an extent can refer to, by ascending number. It is nil during recovery, which packs nothing.
+	segments atomics.Pointer[[]*segment]
+	// packsAlways lets simulations, which have few members, reach that code.
+	packsAlways bool
+}
+
+type shard struct {
+	mu       sync.Mutex
+	unpacked map[Member]*memberLog
+	packed   packedLogs
+	packAt   int          // the size of unpacked at which makeRoom is due
+	spare    []*memberLog // to be used again
+}
+
+// packEvery is how many indexes a shard unpacks at least before it makes room again.
+const packEvery = 32
+
+func (t *table) init() {
+	t.count.Store(0)
+	for i := range t.shards {
+		t.shards[i].unpacked = make(map[Member]*memberLog)
+	}
+}
+
+func (t *table) shard(m Member) *shard {
+	h := (m.Group*0x9e3779b97f4a7c15 + m.ID) * 0xff51afd7ed558ccd
+	return &t.shards[h>>58]
+}
+
+// use returns the index of a member, which is empty if the member does not exist. The caller must call unuse.
+func (t *table) use(m Member) *memberLog {
+	s := t.shard(m)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ml := s.unpacked[m]
+	if ml == nil {
+		segments := atomics.Load(&t.segments)
+		if segments != nil && len(s.unpacked) >= s.packAt {
+			s.makeRoom()
+		}
+		ml = s.newLog(m)
+		if packed := s.packed.take(m); packed != nil {
+			ml.unpack(packed, *segments)
+		}
+		s.unpacked[m] = ml
+	}
+	ml.recent = true
+	ml.uses.Add(1)
+	return ml
+}
+
+// unuse ends a use.
+func (t *table) unuse(ml *memberLog) {
+	if !t.packsAlways {
+		ml.uses.Add(-1)
+		return
+	}
+	s := t.shard(ml.member)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ml.uses.Add(-1)
+	s.putAway(ml)
+}
+
+// apply is memberLog.apply. Only the writer and recovery call it.
+func (t *table) apply(ml *memberLog, r *queued, at place) {
+	existed := ml.exists
+	ml.apply(r, at)
+	switch {
+	case ml.exists && !existed:
+		t.count.Add(1)
+	case existed && !ml.exists:
+		t.count.Add(-1)
+	}
+}
+
+// len returns how many members exist.
+func (t *table) len() int { return int(t.count.Load()) }
+
+func (s *shard) newLog(m Member) *memberLog {
+	n := len(s.spare) - 1
+	if n < 0 {
+		return &memberLog{member: m}
+	}
+	ml := s.spare[n]
+	s.spare = s.spare[:n]
+	ml.member = m
+	return ml
+}
+
+// makeRoom puts away the indexes that were not used since its last call.
+func (s *shard) makeRoom() {
+	for _, ml := range s.unpacked {
+		if !ml.recent {
+			s.putAway(ml)
+		}
+		ml.recent = false
+	}
+	s.packAt = len(s.unpacked) + max(packEvery, len(s.unpacked)/2)
+}
+
+// putAway packs an index, or drops it if its member does not exist. It does nothing if the index is in use or long.
+func (s *shard) putAway(ml *memberLog) {
+	if ml.uses.Load() > 0 || len(ml.extents) > maxPackedExtents {
+		return
+	}
+	if ml.exists {
+		s.packed.put(ml)
+	}
+	delete(s.unpacked, ml.member)
+	if len(s.spare) < 2*packEvery {
+		clear(ml.extents)
+		*ml = memberLog{extents: ml.extents[:0]}
+		s.spare = append(s.spare, ml)
+	}
+}
+
+// setSegments must be called before a record is written to a new segment, and when a segment is freed. The table keeps
+// the list.
+func (t *table) setSegments(all []*segment) { atomics.Store(&t.segments, &all) }
+
+// endRecovery packs what recovery has found, and tells the writer of the rest.
+func (t *table) endRecovery(segments []*segment) {
+	t.setSegments(segments)
+	for i := range t.shards {
+		s := &t.shards[i]
+		found := s.unpacked
+		s.unpacked = make(map[Member]*memberLog) // a map never gets smaller
+		for m, ml := range found {
+			ml.resumeWriting()
+			s.unpacked[m] = ml
+			s.putAway(ml)
+		}
+	}
+}
+
+// resumeWriting makes the writer's view of a member equal to what is durable.
+func (ml *memberLog) resumeWriting() {
+	ml.nextExists, ml.nextBase, ml.nextLast = ml.exists, ml.base, ml.last
+	ml.nextCuts, ml.nextMetas = ml.cuts, ml.metas
+}
+
+// eachUnpacked calls visit for the unpacked indexes of the members that exist, while it holds their locks.
+func (s *shard) eachUnpacked(visit func(*memberLog)) {
+	for _, ml := range s.unpacked {
+		ml.mu.Lock()
+		if ml.exists {
+			visit(ml)
+		}
+		ml.mu.Unlock()
+	}
+}
+
+// needing returns the members that need a segment or an older one, in no order.
+func (t *table) needing(segment uint32) (members []Member) {
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.Lock()
+		s.eachUnpacked(func(ml *memberLog) {
+			if ml.oldestSegment() <= segment {
+				members = append(members, ml.member)
+			}
+		})
+		for m, at := range s.packed.places {
+			if at.oldestSegment <= segment {
+				members = append(members, m)
+			}
+		}
+		s.mu.Unlock()
+	}
+	return members
+}
+
+// sample calls visit for the members that exist, but begins no further shard once it has visited enough. The next call
+// then begins with that shard. visit must not keep the index, or call the table.
+func (t *table) sample(enough int, visit func(*memberLog)) {
+	var copied memberLog
+	first, visited := int(t.turn.Load()), 0
+	for i := range t.shards {
+		if i = (first + i) % len(t.shards); visited >= enough {
+			t.turn.Store(uint32(i))
+			return
+		}
+		s := &t.shards[i]
+		s.mu.Lock()
+		s.eachUnpacked(visit)
+		for m, at := range s.packed.places {
+			copied.member = m
+			copied.unpack(s.packed.at(at), *atomics.Load(&t.segments))
+			visit(&copied)
+		}
+		visited += len(s.unpacked) + len(s.packed.places)
+		s.mu.Unlock()
+	}
+}

@@ -1,0 +1,89 @@
+package wal
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// Each round gives every member one more entry, so their indexes are packed and unpacked in between, while old segments
+// are freed.
+func TestManyShortLogsArePacked(t *testing.T) {
+	const members, rounds = 12_000, 6
+	dir, options := t.TempDir(), Options{SegmentBytes: 256 << 10}
+	l := open(t, dir, options)
+	markOf := func(g, round uint64) Mark { return Mark{Time: int64(g), Due: int64(round), Set: g%2 == 0} }
+	for round := uint64(1); round <= rounds; round++ {
+		for from := uint64(1); from <= members; from += 500 {
+			must(t, submit(l, func(b *Batch) {
+				for g := from; g < from+500; g++ {
+					m := Member{g, 1}
+					b.Append(m, nil, entries(round, 1, 1, 20))
+					b.Append(m, &State{Term: 1, Commit: round, Mark: markOf(g, round)}, nil)
+					if g%7 != 0 && round > 2 {
+						b.Compact(m, round-2, 1)
+					}
+				}
+			}))
+		}
+	}
+	check := func() {
+		t.Helper()
+		unpacked := 0
+		for i := range l.members.shards {
+			s := &l.members.shards[i]
+			s.mu.Lock()
+			unpacked += len(s.unpacked)
+			s.mu.Unlock()
+		}
+		if unpacked > members/2 || len(l.Members()) != members {
+			t.Errorf("%d of %d indexes are unpacked", unpacked, len(l.Members()))
+		}
+		for g := uint64(1); g <= members; g++ {
+			want := Recovered{State: State{Term: 1, Commit: rounds}, Last: rounds}
+			if mark := markOf(g, rounds); mark.Set {
+				want.State.Mark = mark
+			}
+			if g%7 != 0 {
+				want.Base, want.BaseTerm = rounds-2, 1
+			}
+			wantRecovered(t, l, Member{g, 1}, want)
+			got, err := l.Entries(Member{g, 1}, want.Base+1, rounds+1, 1<<20)
+			must(t, err)
+			for i, e := range got {
+				if want := entries(want.Base+1+uint64(i), 1, 1, 20)[0]; e.Index != want.Index || !bytes.Equal(e.Data, want.Data) {
+					t.Fatalf("group %d has %+v, want %+v", g, e, want)
+				}
+			}
+		}
+	}
+	check()
+	must(t, l.Close())
+	l = open(t, dir, options)
+	check()
+}
+
+func TestTheFirstMarkRaisesTheFormat(t *testing.T) {
+	dir := t.TempDir()
+	format := func() uint32 {
+		saved, err := os.ReadFile(filepath.Join(dir, checkpointName))
+		must(t, err)
+		return binary.LittleEndian.Uint32(saved)
+	}
+	write := func(mark Mark) {
+		l := open(t, dir, Options{})
+		must(t, submit(l, func(b *Batch) { b.Append(Member{1, 1}, &State{Term: 1, Mark: mark}, nil) }))
+		must(t, l.Close())
+	}
+	for i, step := range []struct {
+		mark Mark
+		want uint32
+	}{{Mark{}, formatVersion}, {Mark{Set: true}, markedVersion}, {Mark{}, markedVersion}} {
+		write(step.mark)
+		if got := format(); got != step.want {
+			t.Errorf("after write %d, the format is %d, want %d", i+1, got, step.want)
+		}
+	}
+}
