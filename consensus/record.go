@@ -50,6 +50,12 @@ func (c *Core) Record() (Record, bool) {
 	}, true
 }
 
+// Greeting returns the message with which a Record of a new group begins. The leader may have sent entries before the
+// member existed, and this makes it send them again.
+func (r *Record) Greeting() Message {
+	return Message{Kind: MsgAppendReply, From: r.ID, To: r.Leader, Term: r.State.Term, Index: r.Last}
+}
+
 // Step returns what the Record does for a message, and leaves the Record as it is. It returns false if only a Core
 // can handle the message.
 func (r *Record) Step(m *Message) (s RecordStep, ok bool) {

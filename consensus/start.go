@@ -103,7 +103,7 @@ func (c *Core) scan(start Start) error {
 	if l.storage == nil {
 		return fmt.Errorf("%w: a log up to %d and no storage to read it", ErrInvalidStart, start.LastIndex)
 	}
-	if start.Rested.Leader == 0 && c.contradictsSnapshot() {
+	if start.Rested.Leader == 0 && c.contradictsSnapshot() { // only a crash leaves that, and rest does not outlast one
 		c.discardLog()
 		return nil
 	}

@@ -29,7 +29,7 @@ func recoverFrom(ctx context.Context, t *testing.T, n *Node, old []byte, at cata
 	err := n.host.Lifecycle.Start(engine.Spec{
 		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: rsm.EncodeConfig(catalog.GroupConfig),
 		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: n.id}},
-	}, nil)
+	})
 	for _, c := range []catalog.Command{&catalog.LoadPart{Part: old}, &catalog.RecoverCatalog{ID: id, Size: uint64(len(old)), From: at, Node: n.id}} {
 		b, encoded := catalog.Encode(c)
 		err = cmp.Or(err, encoded)

@@ -20,9 +20,9 @@ type Config struct {
 	// hundreds of groups of a node are awake, one that was just created or loaded sleeps after 250 ms.
 	SleepAfter time.Duration `msgpack:"sl,omitempty"`
 	// UnloadAfter is how long a group must sleep before its nodes keep it on their disks only. The next call then takes
-	// a few milliseconds longer. Default 1 min; negative means never. Replicas with watchers or hooks stay in memory,
-	// and so does a leader with effects. One with timers is loaded again shortly before the first is due. On a node
-	// with thousands of loaded replicas, the followers of small objects do not wait this long.
+	// a few milliseconds longer. Default 1 min; negative means never. Replicas with hooks stay in memory, and so does a
+	// leader whose effects are running. One with timers or waiting effects is loaded again when the first is due. On
+	// a node with thousands of loaded replicas, the followers of small objects do not wait this long.
 	UnloadAfter time.Duration `msgpack:"un,omitempty"`
 	// LeaseDrift lets the leader answer queries without asking its followers. It is how far two clocks may drift apart
 	// during one election timeout; if they drift further, a query may return an old state. Default 0: the leader asks. Do not

@@ -27,9 +27,6 @@ type revealedType struct {
 
 func (t revealedType) definition() *definition { return t.core }
 
-// WrapsDefinition is for program.WrappedAmong.
-func (t revealedType) WrapsDefinition() bool { return t.core != nil }
-
 // GroupHooks returns the outermost hooks.
 func (t revealedType) GroupHooks() *Hooks {
 	for _, layer := range layersOf(t.Type) {

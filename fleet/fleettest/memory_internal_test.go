@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"runtime/debug"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,22 +13,26 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 )
 
-func TestABackupWaitsForTheMemoryToLoadAnObject(t *testing.T) {
+func TestABackupWaitsForTheMemoryToLoadAGroup(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // each collection would correct the size of the heap
 	Synctest(t, func(t *testing.T) {
-		d := group.DefineObject("tally", func() *int { return new(int) }).OnDemand(group.OnDemand{})
-		step := group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
+		d := group.Define("text", func() *string { return new(string) }).OnDemand(group.OnDemand{})
+		write := group.Command(d, "write", func(s *string, bytes int) (group.None, error) {
+			*s += strings.Repeat("t", bytes)
+			return group.None{}, nil
+		})
 		f := StartWith(t, fleet.Config{Types: []group.Type{d}, MemberMemory: 4 << 10, Logger: slog.New(slog.DiscardHandler)})
 		node, reports := f.Node(0), &f.nodes[0].host.Reports
 		kept := fleet.WithConfig(group.Config{UnloadAfter: -1})
 		if err := node.AddConsensusGroup(t.Context(), "kept", 1, d, kept); err != nil {
 			t.Fatal(err)
 		}
-		for calls := 0; reports.MemberCounts().Tails == 0; calls++ { // an object without a current snapshot
-			if _, err := step.Call(t.Context(), node, "idle"); err != nil || calls == 20 {
-				t.Fatalf("after %d calls: %v", calls, err)
+		// A large state machine is unloaded without a snapshot if its log is short. Only a load can apply that log.
+		for _, bytes := range []int{200 << 10, 1} {
+			if _, err := write.Call(t.Context(), node, "idle", bytes); err != nil {
+				t.Fatal(err)
 			}
-			time.Sleep(2 * time.Second)
+			time.Sleep(10 * time.Second)
 		}
 
 		loads := reports.MemberCounts().Loads
@@ -41,8 +46,13 @@ func TestABackupWaitsForTheMemoryToLoadAnObject(t *testing.T) {
 			done <- err
 		}()
 		time.Sleep(30 * time.Second)
+		select {
+		case err := <-done:
+			t.Fatalf("the backup has not waited: %v", err)
+		default:
+		}
 		if reports.MemberCounts().Loads > loads {
-			t.Error("the backup has loaded the object")
+			t.Error("the backup has loaded the group")
 		}
 		reports.Memory().FollowHeap(100<<20, 1000<<20)
 		if err := <-done; err != nil {

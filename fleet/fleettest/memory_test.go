@@ -200,40 +200,6 @@ func TestUndeliveredMessagesStopOnlyFurtherMessages(t *testing.T) {
 	})
 }
 
-func TestWatchesStopOnlyFurtherWatches(t *testing.T) {
-	whenCramped(t, func(t *testing.T, c *cramped) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		var newest atomic.Int64
-		watch := func(user int) error {
-			first := make(chan error, 1)
-			go func() {
-				for notes, err := range c.read.Watch(ctx, c.Node(0), fmt.Sprint("user/", user)) {
-					if notes == 0 && ctx.Err() == nil {
-						first <- err
-					} else if err == nil {
-						newest.Store(int64(notes))
-					}
-				}
-			}()
-			return <-first
-		}
-		c.untilRefused(func(user int) error {
-			c.must("fill", c.call(c.fill, user, bulk/4))
-			return watch(user)
-		})
-		c.must("another watch of a watched user", watch(0))
-		for range 3 {
-			c.must("an insert of a watched user", c.call(c.note, 0, 10))
-			time.Sleep(time.Second)
-		}
-		if newest.Load() != 3 {
-			t.Errorf("the watchers have seen %d of 3 notes", newest.Load())
-		}
-		c.expectRoomForOthers("watchers")
-	})
-}
-
 func TestTheRowsOfWaitingObjectsStopGrowing(t *testing.T) {
 	whenCramped(t, func(t *testing.T, c *cramped) {
 		const users = 20

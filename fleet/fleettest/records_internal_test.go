@@ -1,19 +1,21 @@
 package fleettest
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 )
 
-// startWithoutMemory starts nodes that unload every object as soon as they can.
+// startWithoutMemory starts nodes that have 1 MiB for their groups, which is enough for about 140 small objects.
 func startWithoutMemory(t *testing.T, nodes int, types ...group.Type) *Fleet {
 	configs := make([]fleet.Config, nodes)
 	for i := range configs {
@@ -47,15 +49,22 @@ func TestABackupLoadsNoFollowerForAnUndeliveredMessage(t *testing.T) {
 			}
 		}
 		time.Sleep(75 * time.Second)
-		before := f.memberCounts()
-		if before.Unloaded != 2*senders {
-			t.Fatalf("%d members are unloaded, want the %d followers", before.Unloaded, 2*senders)
+		followersLoaded := func() (loaded int) {
+			for _, n := range f.nodes {
+				loaded += len(n.host.Directory.LoadedIf(func(i *engine.Info) bool {
+					return i.Type == "user" && i.Role != consensus.Leader
+				}))
+			}
+			return loaded
+		}
+		if loaded := followersLoaded(); loaded != 0 {
+			t.Fatalf("%d followers are loaded", loaded)
 		}
 		if _, err := f.Node(0).Backup(t.Context(), io.Discard, view.BackupOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if loads := f.memberCounts().Loads - before.Loads; loads != 0 {
-			t.Errorf("the backup has loaded %d members", loads)
+		if loaded := followersLoaded(); loaded != 0 {
+			t.Errorf("the backup has loaded %d followers", loaded)
 		}
 	})
 }
@@ -112,6 +121,53 @@ func TestRecordsFollowTheRemoveAfterOfTheirOwnBuild(t *testing.T) {
 		time.Sleep(4 * time.Minute)
 		if left, err := f.Node(1).ListGroups(t.Context(), fleet.GroupFilter{}, "", 100); err != nil || len(left) > 0 {
 			t.Errorf("%d carts are left: %v", len(left), err)
+		}
+	})
+}
+
+// newTallies returns a fleet that has created so many objects that its nodes churn, and a function that calls one.
+func newTallies(t *testing.T) (f *Fleet, step func(ctx context.Context, node, user int) (int, error)) {
+	d := group.DefineObject("tally", func() *int { return new(int) }).OnDemand(group.OnDemand{})
+	add := group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
+	f = startWithoutMemory(t, 3, d)
+	step = func(ctx context.Context, node, user int) (int, error) {
+		return add.Call(ctx, f.Node(node), fmt.Sprint("user/", user))
+	}
+	for user := range 400 {
+		if _, err := step(t.Context(), 0, user); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return f, step
+}
+
+func TestTheFollowersOfANewObjectAreNeverLoaded(t *testing.T) {
+	Synctest(t, func(t *testing.T) {
+		f, step := newTallies(t)
+		const first, users = 1000, 30
+		before := f.memberCounts()
+		for user := first; user < first+users; user++ {
+			if _, err := step(t.Context(), 0, user); err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range f.nodes {
+				if loaded := n.host.Directory.LoadedIf(func(i *engine.Info) bool {
+					return i.Name == fmt.Sprint("user/", user) && i.Role != consensus.Leader
+				}); len(loaded) > 0 {
+					t.Fatalf("a follower is loaded: %+v", loaded)
+				}
+			}
+		}
+		time.Sleep(13 * time.Minute)
+		if now := f.memberCounts(); now.Loads != before.Loads || now.Tails != 0 {
+			t.Errorf("%d members were loaded, and %d tails are not folded", now.Loads-before.Loads, now.Tails)
+		}
+		f.Stop(0)
+		for user := first; user < first+users; user++ {
+			if n, err := step(t.Context(), 1, user); n != 2 || err != nil {
+				t.Fatalf("without the first node, user %d counts %d: %v", user, n, err)
+			}
 		}
 	})
 }

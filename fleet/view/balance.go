@@ -42,7 +42,7 @@ type Balance struct {
 	PerMinute     float64        `json:"per_minute"`            // the same as a rate
 	ETA           float64        `json:"eta_seconds,omitempty"` // until Left is 0 at this rate; 0 if that is unknown
 	Problems      []Problem      `json:"problems"`              // what no move can help
-	// Exposure is nil if the state is unknown, or if a node of release 6 plans.
+	// Exposure is nil if the state is unknown.
 	Exposure *Exposure `json:"exposure,omitempty"`
 }
 

@@ -46,7 +46,7 @@ type History struct {
 	Cause   string    `json:"cause,omitempty"`
 	Changes []Change  `json:"changes"`
 	Next    string    `json:"next,omitempty"` // empty on the last page
-	// KeyPrefix confirms that HistoryFilter.KeyPrefix has applied to this page. Release 5 matches only exact keys.
+	// KeyPrefix confirms that HistoryFilter.KeyPrefix has applied to this page.
 	KeyPrefix bool `json:"key_prefix,omitempty"`
 }
 
@@ -114,7 +114,7 @@ type RewindCounts struct {
 // ObjectRewind is what a rewind would do to one object.
 type ObjectRewind struct {
 	Name string `json:"name"`
-	Type string `json:"type,omitempty"` // empty if a node of release 5 leads the object
+	Type string `json:"type,omitempty"`
 	RewindCounts
 	Changes     []Change `json:"changes"`                // the first 10. Old is the present value
 	FiredTimers []string `json:"fired_timers,omitempty"` // the first 100

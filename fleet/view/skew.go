@@ -12,9 +12,8 @@ type Skew struct {
 	FewGroups int     `json:"groups_with_too_few_members"`
 	FewZones  int     `json:"groups_in_too_few_zones"`
 	// BytesMax and CallsMax are the same for bytes and calls. They are 0 unless groups are large, or hot.
-	BytesMax float64 `json:"bytes_max_ratio,omitempty"`
-	CallsMax float64 `json:"calls_max_ratio,omitempty"`
-	// Exposure is nil if a node of release 6 answers.
+	BytesMax float64   `json:"bytes_max_ratio,omitempty"`
+	CallsMax float64   `json:"calls_max_ratio,omitempty"`
 	Exposure *Exposure `json:"exposure,omitempty"`
 }
 

@@ -89,7 +89,7 @@ func (t *leaderTable) failed(group string) (out []ident.NodeID) {
 	return out
 }
 
-// failedIn is like failed for any number of groups. Nodes of release 2 report only problems.
+// failedIn is like failed, but also knows the groups beyond those that a node lists among its problems.
 func (t *leaderTable) failedIn(id ident.GroupID, name string) []ident.NodeID {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.failedOn[id], t.failed(name)))))
 }

@@ -53,7 +53,7 @@ func (in *Inspector) problems(c *catalog.Machine, nodes []catalog.Node, ns catal
 			failing.Add(cause)
 		}
 		for _, p := range table.problems[id] {
-			if p.Kind == effectFailing && len(table.failing[id]) > 0 { // nodes of release 2 report only problems
+			if p.Kind == effectFailing && len(table.failing[id]) > 0 { // effectProblems sums these up
 				continue
 			}
 			if p.Kind != "members_unresponsive" || !slices.Contains(silent, p.Thing) { // else node_unreachable says it, and why

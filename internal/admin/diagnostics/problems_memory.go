@@ -17,7 +17,6 @@ const namedShares = 3
 // memoryCauses completes the phrase "groups of type T".
 var memoryCauses = map[residency.Cause]string{
 	residency.Called:   "in use",
-	residency.Watched:  "with watchers",
 	residency.Messages: "with undelivered messages or open transactions",
 	residency.Effects:  "with pending effects or batches of consumers",
 	residency.Outgrown: "with tables that do not fit",
@@ -65,8 +64,6 @@ func advise(p *view.Problem, largest residency.Holder) {
 	case residency.Messages:
 		p.Command = "fleetctl message ls"
 		p.Remedy = "find out why the messages are not delivered: " + p.Command + "; otherwise " + p.Remedy
-	case residency.Watched:
-		p.Remedy = "watch fewer groups; otherwise " + p.Remedy
 	case residency.Outgrown:
 		p.Remedy = "delete rows; otherwise " + p.Remedy
 	}

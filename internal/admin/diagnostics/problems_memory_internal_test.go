@@ -14,11 +14,11 @@ import (
 func TestAShortageNamesWhatUsesTheMemory(t *testing.T) {
 	p := describeShortage(residency.Shortage{Used: 30 << 20, Allowed: 16 << 20, Shares: []residency.Share{
 		{Holder: residency.Holder{Type: "user", Cause: residency.Effects}, Groups: 350, Bytes: 25 << 20},
-		{Holder: residency.Holder{Type: "room", Cause: residency.Watched}, Groups: 1, Bytes: 4 << 20},
+		{Holder: residency.Holder{Type: "room", Cause: residency.Called}, Groups: 1, Bytes: 4 << 20},
 		{Holder: residency.Holder{Type: "cart", Cause: residency.Called}, Groups: 2, Bytes: 20 << 10},
 	}})
 	want := "(25 MiB for 350 groups of type user with pending effects or batches of consumers, " +
-		"4 MiB for 1 group of type room with watchers)"
+		"4 MiB for 1 group of type room in use)"
 	if !strings.Contains(p.Reason, want) || p.Command != "fleetctl effect ls --type user" {
 		t.Errorf("the problem is %+v", p)
 	}

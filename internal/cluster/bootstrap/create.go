@@ -371,7 +371,7 @@ func (b *Bootstrap) create(fleet ident.FleetID) error {
 	err := b.Lifecycle.Start(engine.Spec{
 		Group: ident.Catalog, Member: first, Name: catalog.GroupName, Type: catalog.TypeName,
 		Config: rsm.EncodeConfig(catalog.GroupConfig), InitialVoters: []engine.Peer{{Member: first, Node: b.ID}},
-	}, nil)
+	})
 	if err != nil {
 		return fmt.Errorf("fleet: create a fleet: %w", err)
 	}

@@ -129,7 +129,7 @@ func (b *Bootstrap) startCopy(s engine.Spec) error {
 	if b.Catalog.Group() != s.Group {
 		return errReplaced
 	}
-	return b.Lifecycle.Start(s, nil)
+	return b.Lifecycle.Start(s)
 }
 
 // forgetReplaced lets a node that is not active forget its copy of a former catalog, since it gets none of the new one. It then asks

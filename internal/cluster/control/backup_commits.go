@@ -46,11 +46,12 @@ func (ctl *Backups) finishCommits(ctx context.Context, selected view.Selection) 
 	return left
 }
 
-// serveCommits is one node's part of finishCommits. It returns the participants that are left.
-func (ctl *Backups) serveCommits(ctx context.Context, selected view.Selection) (left []string) {
+// serveCommits is one node's part of finishCommits. It returns the participants that are left, or an error if it could
+// not look at all members.
+func (ctl *Backups) serveCommits(ctx context.Context, selected view.Selection) (left []string, err error) {
 	ctx, cancel := ctl.Exec.WithTimeout(ctx, commitsTimeout)
 	defer cancel()
-	open := ctl.findCommits(ctx)
+	open, err := ctl.findCommits(ctx)
 	open = slices.DeleteFunc(open, func(o coordinator.OpenCommit) bool { return !selected.Has(o.Name, "") })
 	left = make([]string, len(open))
 	_ = ctl.Exec.Each(len(open), commitsAtOnce, func(i int) error {
@@ -62,14 +63,15 @@ func (ctl *Backups) serveCommits(ctx context.Context, selected view.Selection) (
 		}
 		return nil
 	})
-	return slices.DeleteFunc(left, func(name string) bool { return name == "" })
+	return slices.DeleteFunc(left, func(name string) bool { return name == "" }), err
 }
 
-// findCommits looks at the members that may have a lock or a decision.
-func (ctl *Backups) findCommits(ctx context.Context) (open []coordinator.OpenCommit) {
+// findCommits looks at the members that may have a lock or a decision. For one that is busy, the other members and the
+// other side remain. But a node that cannot load a member may have missed all of them, so that is an error.
+func (ctl *Backups) findCommits(ctx context.Context) (open []coordinator.OpenCommit, err error) {
 	groups := ctl.Directory.MayHaveCommits()
 	var mu sync.Mutex
-	_ = ctl.Exec.Each(len(groups), commitsAtOnce, func(i int) error { // for a busy member, the other members and the other side remain
+	err = ctl.Exec.Each(len(groups), commitsAtOnce, func(i int) error {
 		return ctl.Calls.ReadAnyLedger(ctx, groups[i], func(s *rsm.State) {
 			some := ctl.courier.OpenCommits(groups[i], s)
 			mu.Lock()
@@ -77,7 +79,7 @@ func (ctl *Backups) findCommits(ctx context.Context) (open []coordinator.OpenCom
 			open = append(open, some...)
 		})
 	})
-	return open
+	return open, err
 }
 
 // judgeCommits adds the open commits to a verdict. The backup lacks nothing because of them if all groups are restored together.

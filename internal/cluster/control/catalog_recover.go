@@ -193,7 +193,7 @@ func (ctl *CatalogRecovery) recoverCatalogHere(ctx context.Context, of ident.Gro
 	err := ctl.Lifecycle.Start(engine.Spec{
 		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: rsm.EncodeConfig(catalog.GroupConfig),
 		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: ctl.ID}}, Created: ctl.Clock.Now().UnixNano(),
-	}, nil)
+	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start the new catalog: %w", err), ctl.Lifecycle.Destroy(id))
 	}

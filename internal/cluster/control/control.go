@@ -233,7 +233,7 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		case r.Update != nil:
 			return ctl.Configs.updateGroup(ctx, *r.Update)
 		case r.Commits != nil:
-			return rpc.Encoded(ctl.Backups.serveCommits(ctx, *r.Commits), nil)
+			return rpc.Encoded(ctl.Backups.serveCommits(ctx, *r.Commits))
 		case r.Cut != nil:
 			return rpc.Encoded(ctl.Cuts.serveCut(ctx, *r.Cut), nil)
 		case r.Long != nil:

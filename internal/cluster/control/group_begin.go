@@ -47,6 +47,12 @@ const (
 	maxWaitingBatches  = 32
 	parallelCreations  = 16 // when the catalog refuses a batch
 
+	// Most of the cost of a new group is that of the syncs and messages that it shares with its batch, also later with
+	// its first command. So once a batch has largeBatch names, the next one gathers for as long as that one has taken, up
+	// to longestGathering, and no other runs beside it.
+	largeBatch       = 4
+	longestGathering = 25 * time.Millisecond
+
 	startWait, startPoll = 50 * time.Millisecond, time.Millisecond // see awaitMembers
 )
 
@@ -54,7 +60,8 @@ const (
 type beginnings struct {
 	mu      sync.Mutex
 	waiting []*beginning
-	running int // goroutines of beginQueued
+	running int  // goroutines of beginQueued
+	large   bool // the last batch that was taken is
 }
 
 type beginning struct {
@@ -114,7 +121,7 @@ func (ctl *Groups) joinBeginning(name string, create *AddRequest) (*beginning, e
 	if n := len(all.waiting); n == maxWaitingBatches {
 		return nil, fmt.Errorf("begin group %q: %d others wait for the catalog: %w", name, n*maxBeginnings, group.ErrOverloaded)
 	}
-	if all.running < parallelBeginnings {
+	if all.running < all.parallel(len(all.waiting)+1) {
 		if !ctl.Exec.Background(ctl.beginQueued) {
 			return nil, rpc.ErrClosed
 		}
@@ -128,19 +135,40 @@ func (ctl *Groups) joinBeginning(name string, create *AddRequest) (*beginning, e
 // beginQueued begins one batch after the other, and ends when none waits.
 func (ctl *Groups) beginQueued(ctx context.Context) {
 	for b := ctl.beginnings.take(); b != nil; b = ctl.beginnings.take() {
+		began := ctl.Exec.Monotonic()
 		ctl.beginWaiting(ctx, b)
+		if ctl.beginnings.shouldGather() {
+			ctl.Exec.Sleep(ctx, min(time.Duration(ctl.Exec.Monotonic()-began), longestGathering))
+		}
 	}
+}
+
+// parallel returns how many batches may run while so many wait. The caller holds all.mu.
+func (all *beginnings) parallel(waiting int) int {
+	if all.large && waiting <= 1 {
+		return 1
+	}
+	return parallelBeginnings
+}
+
+// shouldGather reports whether the next batch should wait for more names.
+func (all *beginnings) shouldGather() bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	hasRoom := len(all.waiting) == 0 || len(all.waiting) == 1 && len(all.waiting[0].errs) < maxBeginnings/2
+	return all.large && all.running == 1 && hasRoom
 }
 
 // take returns the first batch that waits. If it returns nil, the goroutine that asks must end.
 func (all *beginnings) take() (next *beginning) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if len(all.waiting) == 0 {
+	if len(all.waiting) == 0 || all.running > all.parallel(len(all.waiting)) {
 		all.running--
 		return nil
 	}
 	next, all.waiting = all.waiting[0], all.waiting[1:]
+	all.large = len(next.errs) >= largeBatch
 	return next
 }
 

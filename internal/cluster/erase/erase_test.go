@@ -63,7 +63,7 @@ func TestAnEraseListsTheMembersOfARecoveredCatalog(t *testing.T) {
 	var want []member
 	for _, id := range []ident.MemberID{1 << 36, 1<<36 + 3, 2<<36 + 3} { // each replaces the one before
 		spec := engine.Spec{Group: g, Member: id, Name: "g", Type: blank.TypeName(), Config: rsm.EncodeConfig(group.Config{})}
-		if err := host.Lifecycle.Start(spec, nil); err != nil {
+		if err := host.Lifecycle.Start(spec); err != nil {
 			t.Fatal(err)
 		}
 		r.list(catalog.New())

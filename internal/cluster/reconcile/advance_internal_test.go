@@ -65,7 +65,7 @@ func leadAlone(t *testing.T, config group.Config, reached func(engine.Info) bool
 	g, _ := c.Group("g")
 	apply(&catalog.SetTargets{Targets: []catalog.Target{{Group: g.ID, IfEpoch: g.Epoch, Members: []ident.NodeID{2}}}})
 	g, _ = c.Group("g")
-	if err := host.Lifecycle.Start(specOf(g, g.First()[0]), nil); err != nil {
+	if err := host.Lifecycle.Start(specOf(g, g.First()[0])); err != nil {
 		t.Fatal(err)
 	}
 	<-ready

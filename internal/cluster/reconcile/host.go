@@ -26,6 +26,8 @@ const (
 	removalsBytes = 32
 	// parallelStarts is how many members are started or removed at once. They wait for the disk and share its syncs.
 	parallelStarts = 64
+	// startsAtOnce is how many new members share a transaction.
+	startsAtOnce = 512
 	// hostRetry is how soon a failed start or removal is tried again.
 	hostRetry = time.Second
 )
@@ -216,14 +218,23 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c catalog.View, do toDo, 
 }
 
 // startMembers starts members, with their seeds if they have any.
-func (r *Reconciler) startMembers(specs []engine.Spec, seeds map[ident.GroupID]*resting.Seed) error {
-	defer r.started.Raise()
+func (r *Reconciler) startMembers(specs []engine.Spec, seeds map[ident.GroupID]*resting.Seed) (err error) {
 	if slices.ContainsFunc(specs, func(s engine.Spec) bool { return s.Loaded && s.IsInitial() }) {
 		defer r.startedEmpty.Raise()
 	}
-	return r.Exec.Each(len(specs), max(parallelStarts, min(len(seeds), batchGroups)), func(i int) error {
+	defer r.started.Raise()
+	for some := range slices.Chunk(specs, startsAtOnce) {
+		left, failure := r.Lifecycle.StartAll(some, seeds)
+		err = errors.Join(err, failure, r.startEach(left))
+	}
+	return err
+}
+
+// startEach starts members one by one.
+func (r *Reconciler) startEach(specs []engine.Spec) error {
+	return r.Exec.Each(len(specs), parallelStarts, func(i int) error {
 		spec := specs[i]
-		err := r.Lifecycle.Start(spec, seeds[spec.Group])
+		err := r.Lifecycle.Start(spec)
 		if errors.Is(err, group.ErrUnknownType) {
 			if _, told := r.unhosted.LoadOrStore(spec.Group, true); !told {
 				r.Log.Error("a group cannot be hosted here", "group", spec.Name, "type", spec.Type, "error", err)

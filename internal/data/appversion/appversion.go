@@ -152,19 +152,6 @@ func (f *Fleet) Of(node ident.NodeID) (Published, bool) {
 	return p, ok
 }
 
-// AnyOpaque reports whether the build of some node has a type whose operations are not known.
-func (f *Fleet) AnyOpaque(typeName string) bool {
-	if f.Empty() {
-		return false
-	}
-	for _, p := range f.nodes {
-		if t := p.Type(typeName); t != nil && t.Opaque {
-			return true
-		}
-	}
-	return false
-}
-
 // AnyHas reports whether the build of some node lists a command.
 func (f *Fleet) AnyHas(typeName, command string) bool {
 	if f.Empty() {

@@ -94,7 +94,7 @@ func (m *Metrics) collectLedgers(to chan<- prometheus.Metric) {
 	t := m.Reports.LedgerTotals()
 	to <- gauge(keysKept, float64(t.Keys))
 	to <- gauge(keysFullest, t.FullestKeys)
-	to <- gauge(messagesPending, float64(t.Messages))
+	to <- gauge(messagesPending, float64(t.Messages+m.Courier.Messages(m.Reports.LeadsUnloaded)))
 	to <- gauge(messagesFailing, failing.Seconds())
 	to <- gauge(locksHeld, float64(t.Locks))
 	to <- gauge(locksAge, t.OldestLock.Seconds())

@@ -37,7 +37,7 @@ type Courier struct {
 	Exec   *scheduler.Scope
 	Poster Poster
 	Now    func() time.Time // the fleet's time
-	// Read calls a function with the state of a group. Its error is NotLeading if the group has no errands here.
+	// Read calls a function with the state of a group, and may wait for its load. Its error is NotLeading if the group has no errands here.
 	Read       func(ident.GroupID, func(*rsm.State)) error
 	NotLeading error
 	// ReportLife tells the catalog the life of a group, see ledger.Ledger.Life and rsm.State.KeepsOnlyRejections.
@@ -186,7 +186,7 @@ func (c *Courier) closeStreams(ctx context.Context) {
 		senders []*agent
 	}
 	parcels, before := make(map[string]*parcel), uint64(c.Now().Add(-closePause).UnixNano())
-	for _, a := range c.all() {
+	for _, a := range slices.DeleteFunc(c.all(), (*agent).skipsRound) {
 		_ = c.Read(a.id, func(s *rsm.State) { // else in the next round
 			for stream := range messages.Closings(&s.Ledger) {
 				if stream.Stamp > before {
@@ -222,8 +222,32 @@ func (c *Courier) closeStreams(ctx context.Context) {
 	defer c.mu.Unlock()
 	c.closing = false
 	for _, a := range c.agents {
-		a.due = min(a.due, now)
+		if !a.skipsRound() {
+			a.due = min(a.due, now)
+		}
 	}
+}
+
+// skipsRound reports whether closeStreams would only load the group in vain.
+func (a *agent) skipsRound() bool { return a.undeliverable.Load() && !a.hasClosings.Load() }
+
+// IsUndeliverable reports whether a group has a message that has kept failing. Its leader may then be unloaded, since
+// Read loads it for each attempt. It does not wait.
+func (c *Courier) IsUndeliverable(g ident.GroupID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a := c.agents[g]
+	return a != nil && a.undeliverable.Load()
+}
+
+// Messages returns how many messages some of the groups had when the courier last looked at them.
+func (c *Courier) Messages(of func(ident.GroupID) bool) (count int64) {
+	for _, a := range c.all() {
+		if of(a.id) {
+			count += a.messages.Load()
+		}
+	}
+	return count
 }
 
 // A Trouble is an errand that has failed, and is tried again.

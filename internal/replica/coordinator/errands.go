@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
@@ -35,6 +36,8 @@ const (
 	// An errand that has failed waits for firstPause, and each time twice as long, up to longestPause.
 	firstPause   = 100 * time.Millisecond
 	longestPause = 5 * time.Second
+	// undeliverableAfter is how long a delivery fails before its sender may be unloaded between the attempts.
+	undeliverableAfter = 3 * time.Second
 )
 
 // errandKey names an errand by a stream or transaction, and by the other group. That is empty for the lock of the group itself.
@@ -70,6 +73,10 @@ type agent struct {
 
 	wasUrgent atomic.Bool // at the last look. The entry that ends that can have a decision
 
+	// As of the last look, so that the group need not be loaded for them.
+	undeliverable, hasClosings atomic.Bool
+	messages                   atomic.Int64
+
 	mu             sync.Mutex
 	errands        map[errandKey]*errand
 	looks          uint64
@@ -104,8 +111,10 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 		chores = append(chores, protocol.Forget{Transaction: known[i]}.Request())
 	}
 	var retries []retry
+	undeliverable := false
 	for pair := range messages.Pairs(&s.Ledger) {
 		e := a.errand(errandKey{id: pair.ID, other: pair.To}, 0)
+		undeliverable = undeliverable || e.failedAt != 0 && a.now-e.failedAt >= int64(undeliverableAfter)
 		if e.failures > 0 {
 			e.trouble.Waiting = pair.Count
 			for next := range messages.Messages(&s.Ledger, pair.To, e.delivery.Number) {
@@ -131,6 +140,9 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 			chores = append(chores, d.Chores(pair)...)
 		}
 	}
+	a.undeliverable.Store(undeliverable)
+	a.hasClosings.Store(s.Ledger.Count(ledger.RecordClosing) > 0)
+	a.messages.Store(int64(s.Ledger.Counts().Messages))
 	slices.SortStableFunc(retries, func(x, y retry) int { return cmp.Compare(x.retryAt, y.retryAt) }) // so that each gets its turn
 	for _, r := range retries {
 		a.deliver(s, r.errand, r.pair)

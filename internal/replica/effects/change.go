@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
@@ -76,23 +77,19 @@ func (r *Runner) Change(ctx context.Context, c Change) (changed int, err error) 
 		o, ended := scheduler.Await(ctx, r.config.Exec, outcomes)
 		changed, err, running = changed+o.changed, cmp.Or(ended, o.err, err), running-1
 	}
-	r.tables(func(t *Table, g Group) {
-		if !c.Filter.matchesGroup(g.Names()) || g.Leading() == 0 {
-			return
-		}
+	for _, g := range r.matching(&c.Filter) {
 		if running == parallelChanges {
 			await()
 		}
 		if ctx.Err() != nil {
-			err = ctx.Err()
-			return
+			return changed, ctx.Err()
 		}
 		running++
 		r.config.Go(func() {
-			n, err := t.Change(ctx, g, c)
+			n, err := r.config.Change(ctx, g, c)
 			outcomes <- outcome{n, err}
 		})
-	})
+	}
 	for running > 0 && ctx.Err() == nil {
 		await()
 	}
@@ -100,4 +97,20 @@ func (r *Runner) Change(ctx context.Context, c Change) (changed int, err error) 
 		err = ctx.Err()
 	}
 	return changed, err
+}
+
+// matching returns the groups that are led here and may have effects that match, in ascending order.
+func (r *Runner) matching(f *Filter) (groups []ident.GroupID) {
+	suspended := r.tables(func(_ *Table, g Group) {
+		if names := g.Names(); f.matchesGroup(names) && (g.Leading() != 0 || r.suspensionOf(names.ID) != nil) {
+			groups = append(groups, names.ID)
+		}
+	})
+	for _, s := range suspended {
+		if s.has(f) {
+			groups = append(groups, s.names.ID)
+		}
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
 }

@@ -73,14 +73,25 @@ func (g *fakeGroup) do(action string, count int) {
 
 type node struct {
 	*Runner
-	groups ident.GroupID
+	groups  ident.GroupID
+	members sync.Map // the newest *fakeGroup of each group
 }
 
 func onNode(t *testing.T, test func(*testing.T, *node)) {
 	synctest.Test(t, func(t *testing.T) {
 		var all sync.WaitGroup
-		r := NewRunner(t.Context(), Config{Exec: clock{scheduler.System, time.Now()}, Go: all.Go, Rand: func(n int) int { return n / 2 }, Log: loglimit.New(slog.New(slog.DiscardHandler))})
-		test(t, &node{Runner: r})
+		n := new(node)
+		r := NewRunner(t.Context(), Config{
+			Exec: clock{scheduler.System, time.Now()}, Go: all.Go, Rand: func(n int) int { return n / 2 },
+			Log:  loglimit.New(slog.New(slog.DiscardHandler)),
+			Load: func(id ident.GroupID) { n.load(id) },
+			Change: func(ctx context.Context, id ident.GroupID, c Change) (int, error) {
+				g := n.load(id)
+				return g.Change(ctx, g, c)
+			},
+		})
+		n.Runner = r
+		test(t, n)
 		r.Stop()
 		all.Wait()
 		for name, a := range r.actions {
@@ -104,6 +115,7 @@ func (n *node) group(act func(context.Context, *timers.Effect) error) *fakeGroup
 	g := &fakeGroup{runner: n.Runner, id: n.groups, act: act}
 	g.leading.Store(1)
 	g.Lead(g, 1)
+	n.members.Store(g.id, g)
 	return g
 }
 

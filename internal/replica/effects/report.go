@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
@@ -49,18 +50,24 @@ type Status struct {
 // maxErrorBytes limits the text of an error in a Status.
 const maxErrorBytes = 1000
 
-// status describes an effect. r is nil if it does not run here. The caller holds the table's lock.
-func status(g Group, e *timers.Effect, r *run) Status {
-	s := Status{Of: g.Names(), Action: e.Action, Key: e.Key, ID: e.ID()}
+// status describes an effect at a monotonic time. r is nil if it does not run here. The caller holds the table's lock.
+func status(of Names, e *timers.Effect, r *run, now int64) Status {
+	s := Status{Of: of, Action: e.Action, Key: e.Key, ID: e.ID()}
 	if r != nil {
-		s.State, s.Age, s.Failures = r.state, time.Duration(g.Runner().config.Exec.Monotonic()-r.began), r.failures
+		s.State, s.Age, s.Failures = r.state, time.Duration(max(now-r.began, 0)), r.failures
 		if r.failure != nil {
-			if s.Error = r.failure.Error(); len(s.Error) > maxErrorBytes {
-				s.Error = strings.ToValidUTF8(s.Error[:maxErrorBytes], "") + "…"
-			}
+			s.Error = shortError(r.failure)
 		}
 	}
 	return s
+}
+
+func shortError(err error) string {
+	text := err.Error()
+	if len(text) <= maxErrorBytes+len("…") {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxErrorBytes], "") + "…"
 }
 
 // Oldest returns the oldest pending effects, at most limit.
@@ -68,14 +75,32 @@ func (t *Table) Oldest(g Group, limit int) (oldest []Status) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.pending.Ordered()[:min(limit, t.pending.Len())] {
-		oldest = append(oldest, status(g, e, t.runs[e.Number]))
+		oldest = append(oldest, status(g.Names(), e, t.runs[e.Number], g.Runner().config.Exec.Monotonic()))
 	}
 	return oldest
 }
 
-// each calls visit for the pending effects that run here and match, by group and then the oldest first. It holds the table's lock meanwhile.
-func (r *Runner) each(f Filter, visit func(Group, *Table, *run)) {
-	r.tables(func(t *Table, g Group) {
+// each calls visit for the pending effects that match, of the groups that are led here.
+func (r *Runner) each(f Filter, visit func(Names, *run)) {
+	visited := make(map[ident.GroupID]bool)
+	suspended := r.eachLoaded(f, func(g Group, _ *Table, run *run) {
+		names := g.Names()
+		visited[names.ID] = true
+		visit(names, run)
+	})
+	for _, s := range suspended {
+		for i := 0; f.matchesGroup(s.names) && !visited[s.names.ID] && i < len(s.runs); i++ {
+			if run := &s.runs[i]; f.matches(run.effect) {
+				visit(s.names, run)
+			}
+		}
+	}
+}
+
+// eachLoaded is each for the groups that are loaded, by group and then the oldest first. It holds the table's lock
+// meanwhile. It returns the others, as tables does.
+func (r *Runner) eachLoaded(f Filter, visit func(Group, *Table, *run)) []*suspension {
+	return r.tables(func(t *Table, g Group) {
 		if !f.matchesGroup(g.Names()) {
 			return
 		}
@@ -114,12 +139,11 @@ func (r *Runner) list(f Filter, limit int, onlyFailing bool) (l List) {
 		l.Oldest = l.Oldest[:min(len(l.Oldest), limit)]
 	}
 	now := r.config.Exec.Monotonic()
-	r.each(f, func(g Group, _ *Table, run *run) {
+	r.each(f, func(of Names, run *run) {
 		if onlyFailing && !isFailing(run.state, run.failures) {
 			return
 		}
-		s := status(g, run.effect, run)
-		s.Age = time.Duration(max(now-run.began, 0)) // at the same time for all
+		s := status(of, run.effect, run, now)
 		if l.Total, l.Oldest = l.Total+1, append(l.Oldest, s); len(l.Oldest) > 2*limit {
 			trim()
 		}
@@ -139,8 +163,8 @@ type Backlog struct {
 // Backlogs returns the backlog of each action that has run here, sorted.
 func (r *Runner) Backlogs() (all []Backlog) {
 	byAction := make(map[Action]Backlog)
-	r.each(Filter{}, func(g Group, _ *Table, run *run) {
-		name := Action{g.Names().Type, run.effect.Action}
+	r.each(Filter{}, func(of Names, run *run) {
+		name := Action{of.Type, run.effect.Action}
 		b := byAction[name]
 		if b.Pending++; run.state == Running {
 			b.Running++
@@ -208,9 +232,9 @@ func (r *Runner) Failing() Causes { return r.FailingIn(Filter{}) }
 // FailingIn is Failing for the effects that match.
 func (r *Runner) FailingIn(f Filter) (all Causes) {
 	now := r.config.Exec.Monotonic()
-	r.each(f, func(g Group, _ *Table, run *run) {
+	r.each(f, func(of Names, run *run) {
 		if run.keepsFailing(now) || run.state.waitsForOperator() {
-			all.Add(Cause{status(g, run.effect, run), 1})
+			all.Add(Cause{status(of, run.effect, run, now), 1})
 		}
 	})
 	return all

@@ -13,6 +13,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -52,6 +53,10 @@ type Config struct {
 	Now  func() time.Time // the fleet's time
 	Rand func(n int) int
 	Log  *loglimit.Log
+	// Load begins to load a member whose runs are suspended. It must not block.
+	Load func(ident.GroupID)
+	// Change calls Table.Change for a group, whose member it loads if necessary.
+	Change func(context.Context, ident.GroupID, Change) (int, error)
 }
 
 // A Runner has what the tables of a node share. It is safe for concurrent use.
@@ -60,9 +65,12 @@ type Runner struct {
 	ctx    context.Context
 	stop   context.CancelFunc
 
-	mu      sync.Mutex // taken after that of a table
-	actions map[Action]*action
-	active  map[*Table]Group // the tables that run effects
+	mu        sync.Mutex // taken after that of a table
+	actions   map[Action]*action
+	active    map[*Table]Group // the tables that run effects
+	suspended map[ident.GroupID]*suspension
+
+	suspendedBytes atomic.Int64
 }
 
 // An Action names an action of a type.
@@ -75,6 +83,7 @@ func (a Action) compare(b Action) int {
 // NewRunner returns a runner that stops when ctx ends.
 func NewRunner(ctx context.Context, c Config) *Runner {
 	r := &Runner{config: c, actions: make(map[Action]*action), active: make(map[*Table]Group)}
+	r.suspended = make(map[ident.GroupID]*suspension)
 	r.ctx, r.stop = context.WithCancel(ctx)
 	return r
 }
@@ -102,17 +111,21 @@ func (r *Runner) setActive(t *Table, g Group, active bool) {
 	}
 }
 
-// tables calls f for the tables that run effects, in the order of their groups.
-func (r *Runner) tables(f func(*Table, Group)) {
+// tables calls f for the tables that run effects, in the order of their groups. It returns the suspensions of the same
+// moment, in that order too. A group that is being loaded or unloaded is among both.
+func (r *Runner) tables(f func(*Table, Group)) []*suspension {
 	r.mu.Lock()
-	active := maps.Clone(r.active)
+	active, suspended := maps.Clone(r.active), slices.Collect(maps.Values(r.suspended))
 	r.mu.Unlock()
-	for _, t := range slices.SortedFunc(maps.Keys(active), func(a, b *Table) int { return cmp.Compare(active[a].Names().ID, active[b].Names().ID) }) {
+	byGroup := func(a, b *Table) int { return cmp.Compare(active[a].Names().ID, active[b].Names().ID) }
+	for _, t := range slices.SortedFunc(maps.Keys(active), byGroup) {
 		f(t, active[t])
 	}
+	slices.SortFunc(suspended, func(a, b *suspension) int { return cmp.Compare(a.names.ID, b.names.ID) })
+	return suspended
 }
 
-// EachPending calls f for the pending effects of an action, in the groups that are led here.
+// EachPending calls f for the pending effects of an action, in the groups that are led here and are loaded.
 func (r *Runner) EachPending(action string, f func(Names, *timers.Effect)) {
 	r.tables(func(t *Table, g Group) {
 		t.mu.Lock()

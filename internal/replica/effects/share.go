@@ -24,6 +24,8 @@ const (
 // action limits the attempts of one action.
 type action struct {
 	failures atomic.Int64
+	queued   atomic.Int32 // calls of acquire that have not returned
+	unloaded groupQueue   // whose suspended runs wait for a slot
 
 	mu      sync.Mutex
 	running int
@@ -65,6 +67,8 @@ type share struct {
 
 // acquire waits until a group may make an attempt. Unless it returns an error, the caller must call release.
 func (a *action) acquire(ctx context.Context, x scheduler.Exec, g ident.GroupID) error {
+	a.queued.Add(1)
+	defer a.queued.Add(-1)
 	granted := make(chan struct{})
 	a.mu.Lock()
 	s := a.shares[g]

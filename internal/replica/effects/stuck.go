@@ -24,7 +24,7 @@ type Stuck struct {
 func (r *Runner) Stuck(f Filter) (all []Stuck) {
 	now := r.config.Exec.Monotonic()
 	longest := r.longestAttempts(now)
-	r.each(f, func(g Group, t *Table, run *run) {
+	r.eachLoaded(f, func(g Group, t *Table, run *run) {
 		took, action := time.Duration(now-run.since), run.effect.Action
 		if took < stuckAfter || run.keepsFailing(now) {
 			return
@@ -42,7 +42,7 @@ func (r *Runner) Stuck(f Filter) (all []Stuck) {
 		}
 		s := &all[i]
 		if s.Hanging == 0 && (hangs || s.Waiting == 0) {
-			s.Example, s.For = status(g, run.effect, run), took
+			s.Example, s.For = status(g.Names(), run.effect, run, now), took
 		}
 		if hangs {
 			s.Hanging++

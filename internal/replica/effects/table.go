@@ -49,15 +49,22 @@ type amongRuns struct {
 // run is the work on one effect during one leadership. The table's lock guards what changes.
 type run struct {
 	effect *timers.Effect
+	action *action
 	ctx    context.Context
 	cancel context.CancelFunc
-	began  int64 // monotonic time
+	wake   func() // ends the wait, if the state is Backoff or Unrecorded
+	called bool   // it has waited for a slot while it was suspended, and must now stay in memory until it gets one
+	progress
+}
 
+// progress is the part of a run that outlasts a suspension. Its times are monotonic.
+type progress struct {
+	began    int64
 	state    State
-	since    int64 // monotonic time at which it got the state
+	since    int64 // at which it got the state
+	retryAt  int64 // if the state is Backoff
 	failures int
-	failure  error  // of the last attempt
-	wake     func() // ends the backoff, if the state is Backoff
+	failure  error // of the last attempt
 }
 
 // Apply follows the output of a command.
@@ -73,7 +80,7 @@ func (t *Table) Apply(g Group, out *rsm.Output) {
 	t.pending.Untrack() // the output says which are replaced. The others may have the same key, if their group has ended
 	for _, e := range out.Started {
 		_, _ = t.pending.Add(e) // the state had room for it
-		t.start(g, e)
+		t.start(g, e, nil)
 	}
 	for _, e := range out.Stopped {
 		t.wakeNext(e.Action)
@@ -106,9 +113,18 @@ func (t *Table) Lead(g Group, term uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.term = term
-	for _, e := range t.pending.Ordered() {
-		t.start(g, e)
+	if t.pending.Len() == 0 {
+		return
 	}
+	runner, id := g.Runner(), g.Names().ID
+	former := runner.suspensionOf(id)
+	if former != nil && former.term != term {
+		former = nil
+	}
+	for _, e := range t.pending.Ordered() {
+		t.start(g, e, former)
+	}
+	runner.Forget(id)
 }
 
 // Stop cancels the effects that run here. Group.Leading has changed already, so no other one starts.
@@ -122,6 +138,9 @@ func (t *Table) Stop() {
 
 // Len returns how many effects are pending.
 func (t *Table) Len() int {
+	if t.Bytes() == 0 { // as in most groups
+		return 0
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.pending.Len()
@@ -147,14 +166,23 @@ func (t *Table) Acting() int { return int(t.acting.Load()) }
 // leads reports whether the table runs all pending effects. The caller holds t.mu.
 func (t *Table) leads(g Group) bool { return t.term != 0 && t.term == g.Leading() }
 
-// start runs an effect if the member leads and the effect does not run already. The caller holds t.mu.
-func (t *Table) start(g Group, e *timers.Effect) {
+// start runs an effect if the member leads and the effect does not run already. It resumes the run in former, which
+// may be nil. The caller holds t.mu.
+func (t *Table) start(g Group, e *timers.Effect, former *suspension) {
 	if !t.leads(g) || t.runs[e.Number] != nil {
 		return
 	}
 	runner := g.Runner()
 	now := runner.config.Exec.Monotonic()
-	r := &run{effect: e, began: now, state: Waiting, since: now}
+	r := &run{effect: e, progress: progress{began: now, state: Waiting, since: now}}
+	r.action = runner.action(Action{g.Names().Type, e.Action})
+	var woken chan struct{}
+	if was := former.find(e); was != nil {
+		r.progress, r.called = was.progress, former.called.Load()
+		if r.state == Backoff || r.state == Unrecorded {
+			woken = r.expectWake()
+		}
+	}
 	r.ctx, r.cancel = context.WithCancel(runner.ctx)
 	if t.runs == nil {
 		t.runs, t.amongRuns = make(map[uint64]*run), new(amongRuns)
@@ -163,7 +191,7 @@ func (t *Table) start(g Group, e *timers.Effect) {
 	t.runs[e.Number] = r
 	runner.config.Go(func() {
 		defer r.cancel()
-		if t.succeed(g, r) {
+		if (woken == nil || t.awaitWake(runner.config.Exec, r, woken) == nil) && t.succeed(g, r) {
 			t.remove(g, r)
 		}
 		t.mu.Lock()
@@ -173,7 +201,7 @@ func (t *Table) start(g Group, e *timers.Effect) {
 			runner.setActive(t, g, false)
 		}
 		if e := t.pending.Get(e.Number); e != nil && runner.ctx.Err() == nil {
-			t.start(g, e) // the member leads again
+			t.start(g, e, nil) // the member leads again
 		}
 	})
 }
@@ -182,6 +210,7 @@ func (t *Table) setState(g Group, r *run, s State) {
 	now := g.Runner().config.Exec.Monotonic()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	r.called = r.called && s == Waiting
 	if r.state, r.since = s, now; s == Succeeded && len(t.runs) > 1 {
 		if t.succeeded == nil {
 			t.succeeded = make(map[string]int64)
@@ -192,8 +221,7 @@ func (t *Table) setState(g Group, r *run, s State) {
 
 // succeed calls the action until it succeeds. It returns false if the run was canceled before.
 func (t *Table) succeed(g Group, r *run) bool {
-	c, names, e := &g.Runner().config, g.Names(), r.effect
-	action := g.Runner().action(Action{names.Type, e.Action})
+	c, names, e, action := &g.Runner().config, g.Names(), r.effect, r.action
 	if err := g.Check(e); err != nil { // only another process can have another build
 		t.mu.Lock()
 		r.state, r.failure = Unreadable, err
@@ -202,7 +230,7 @@ func (t *Table) succeed(g Group, r *run) bool {
 		_, _ = scheduler.Await(r.ctx, c.Exec, (chan struct{})(nil))
 		return false
 	}
-	for backoff := firstBackoff; ; {
+	for {
 		for pause := firstBackoff; e.Action != globalindex.Reserved && g.Paused(); pause = min(2*pause, longestPause) {
 			if t.setState(g, r, Paused); scheduler.Sleep(r.ctx, c.Exec, pause) != nil {
 				return false
@@ -215,6 +243,7 @@ func (t *Table) succeed(g Group, r *run) bool {
 		err := t.attempt(g, r)
 		end()
 		action.release(names.ID)
+		g.Runner().callUnloaded(action)
 		if err == nil {
 			return true
 		}
@@ -236,12 +265,12 @@ func (t *Table) succeed(g Group, r *run) bool {
 			}
 			continue
 		}
+		backoff := min(firstBackoff<<min(r.failures, 20), lastBackoff)
 		c.Log.Log(slog.LevelWarn, "effect "+names.Type+" "+e.Action+" "+loglimit.Kind(err.Error()), "an effect failed and is tried again",
 			"group", names.Group, "effect", e.Action, "key", e.Key, "error", quote.Shorten(err.Error(), 2000), "retry_in", backoff.String())
 		if t.backOff(c.Exec, r, err, backoff/2+time.Duration(c.Rand(int(backoff)))) != nil {
 			return false
 		}
-		backoff = min(2*backoff, lastBackoff)
 	}
 }
 
@@ -249,6 +278,9 @@ func (t *Table) succeed(g Group, r *run) bool {
 func (t *Table) attempt(g Group, r *run) error {
 	runner, done := g.Runner(), make(chan error, 1)
 	t.setState(g, r, Running)
+	if err := r.ctx.Err(); err != nil { // it may have been suspended just when it got its slot
+		return err
+	}
 	ctx := typedef.WithAttempt(r.ctx, typedef.Attempt{Number: r.failures + 1, Age: r.age(&runner.config)})
 	runner.config.Go(func() {
 		t.acting.Add(1)
@@ -281,10 +313,9 @@ var errExited = errors.New("it has called runtime.Goexit, as t.Fatal does")
 
 // backOff records a failure, and waits for d or for Retry.
 func (t *Table) backOff(x scheduler.Exec, r *run, failure error, d time.Duration) error {
-	over := make(chan struct{})
-	wake := sync.OnceFunc(func() { close(over) })
 	t.mu.Lock()
-	r.state, r.failure, r.wake = Backoff, failure, wake
+	r.state, r.failure, r.retryAt = Backoff, failure, x.Monotonic()+int64(d)
+	woken := r.expectWake()
 	if isOutOfTurn(failure) {
 		if !slices.Contains(t.outOfTurn, r) {
 			t.outOfTurn = append(t.outOfTurn, r)
@@ -294,8 +325,32 @@ func (t *Table) backOff(x scheduler.Exec, r *run, failure error, d time.Duration
 		r.failures++
 	}
 	t.mu.Unlock()
-	defer x.AfterFunc(d, wake)()
-	_, err := scheduler.Await(r.ctx, x, over)
+	return t.awaitWake(x, r, woken)
+}
+
+// expectWake returns the channel that r.wake closes. The caller holds the table's lock.
+func (r *run) expectWake() chan struct{} {
+	woken := make(chan struct{})
+	r.wake = sync.OnceFunc(func() {
+		r.state = Waiting
+		close(woken)
+	})
+	return woken
+}
+
+// awaitWake waits for the end of a backoff, or for an operator.
+func (t *Table) awaitWake(x scheduler.Exec, r *run, woken chan struct{}) error {
+	t.mu.Lock()
+	wake, timed, left := r.wake, r.state == Backoff, time.Duration(r.retryAt-x.Monotonic())
+	t.mu.Unlock()
+	if timed {
+		defer x.AfterFunc(max(left, 0), func() {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			wake()
+		})()
+	}
+	_, err := scheduler.Await(r.ctx, x, woken)
 	return err
 }
 

@@ -1,8 +1,6 @@
 package effects
 
 import (
-	"sync"
-
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 )
 
@@ -19,11 +17,10 @@ func isTooLarge(err error) bool {
 
 // awaitRetry records a failure, and waits for a Change.
 func (t *Table) awaitRetry(x scheduler.Exec, r *run, failure error) error {
-	retried := make(chan struct{})
 	t.mu.Lock()
-	r.state, r.failure, r.wake = Unrecorded, failure, sync.OnceFunc(func() { close(retried) })
+	r.state, r.failure = Unrecorded, failure
 	r.failures++
+	woken := r.expectWake()
 	t.mu.Unlock()
-	_, err := scheduler.Await(r.ctx, x, retried)
-	return err
+	return t.awaitWake(x, r, woken)
 }

@@ -115,12 +115,17 @@ func (m *member) leadingChanged() {
 }
 
 // ChangeEffects retries or cancels effects of a group, which may have ended, and returns how many. This node's member must lead.
-func (h *Calls) ChangeEffects(ctx context.Context, g ident.GroupID, c effects.Change) (int, error) {
-	if m := h.member(g); m != nil {
-		return m.applier.Leadership.ChangeEffects(ctx, c)
+func (h *Calls) ChangeEffects(ctx context.Context, g ident.GroupID, c effects.Change) (changed int, err error) {
+	found, err := h.loader.withLeader(ctx, g, func(m *member) error {
+		n, err := m.applier.Leadership.ChangeEffects(ctx, c)
+		changed += n
+		return err
+	})
+	if found || err != nil {
+		return changed, err
 	}
 	if info, ok := h.directory.Info(g); ok && info.Role == consensus.Leader {
-		return 0, nil // it is unloaded, so it has none
+		return changed, nil // it is unloaded, and has none
 	}
 	return 0, effects.ErrNotLeading
 }

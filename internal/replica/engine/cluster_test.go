@@ -266,7 +266,7 @@ func (c *cluster) add(g ident.GroupID, typ string, config group.Config, on ...id
 	}
 	for i, id := range on {
 		spec.Member = ident.MemberID(i + 1)
-		if err := c.host(id).Lifecycle.Start(spec, nil); err != nil {
+		if err := c.host(id).Lifecycle.Start(spec); err != nil {
 			c.t.Fatal(err)
 		}
 	}

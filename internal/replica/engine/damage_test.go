@@ -53,7 +53,7 @@ func TestHazard139_AMemberWithoutARecordIsTrustedAsTold(t *testing.T) {
 	}{damage.TrustNew: {leads: true}, damage.TrustNoLead: {}, damage.TrustNone: {failed: damage.ErrSetBack}} {
 		h := newByHand(t)
 		h.Lifecycle.SetTrust(trust)
-		if err := h.Lifecycle.Start(oneOfThree, nil); err != nil {
+		if err := h.Lifecycle.Start(oneOfThree); err != nil {
 			t.Fatal(err)
 		}
 		failed := h.failure()
@@ -76,7 +76,7 @@ func TestHazard139_TheOnlyMemberOfANewGroupStartsAfterASetBack(t *testing.T) {
 		alone.InitialVoters = alone.InitialVoters[:1]
 		h.Lifecycle.SetWitness(newFrom(first))
 		h.Lifecycle.SetTrust(damage.TrustNone)
-		if err := h.Lifecycle.Start(alone, nil); err != nil {
+		if err := h.Lifecycle.Start(alone); err != nil {
 			t.Fatal(err)
 		}
 		if failed := h.failure(); !errors.Is(failed, want) {

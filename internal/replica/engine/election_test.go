@@ -15,7 +15,7 @@ func TestHazard06_AMajorityElectsAfterTwoLeadersFailedInAMove(t *testing.T) {
 	c.command(g1, Proposal{Body: number(9)})
 	spec, _ := c.host(1).Directory.Spec(g1)
 	spec.Member = 4
-	if err := c.host(4).Lifecycle.Start(spec, nil); err != nil {
+	if err := c.host(4).Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	status := func(id ident.NodeID) consensus.Status {

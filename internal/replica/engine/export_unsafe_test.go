@@ -29,7 +29,7 @@ func newFollower(t *testing.T) *follower {
 	config.ElectionTimeout = time.Minute // its leader sends no heartbeats
 	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(config), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	f := &follower{c, c.host(ident.NodeID(1))}
-	if err := f.h.Lifecycle.Start(spec, nil); err != nil {
+	if err := f.h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	f.send(2)

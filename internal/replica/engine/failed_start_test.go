@@ -18,7 +18,7 @@ func TestHazard49_MemberThatCouldNotStartHarmsNobody(t *testing.T) {
 	c.add(8, "sum", quick, 1)
 	spec := oneOfThree
 	spec.Config = []byte("not a configuration")
-	if err := h.Lifecycle.Start(spec, nil); err != nil {
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("the member is shown as failed", func() bool {

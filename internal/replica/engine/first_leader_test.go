@@ -20,7 +20,7 @@ func TestHazard75_TheFirstLeaderLeadsItsTermOnce(t *testing.T) {
 		info, _ := c.host(1).Directory.Info(g1)
 		return info.Role == consensus.Leader && info.Term == 1
 	}
-	if err := c.host(1).Lifecycle.Start(spec, nil); err != nil || !leads() {
+	if err := c.host(1).Lifecycle.Start(spec); err != nil || !leads() {
 		t.Fatalf("the new member does not lead: %v", err)
 	}
 	c.stop(1)
@@ -31,7 +31,7 @@ func TestHazard75_TheFirstLeaderLeadsItsTermOnce(t *testing.T) {
 	c.stop(1)
 	c.nodes[1].store = damagedRecords{c.nodes[1].store}
 	c.start(1)
-	if err := c.host(1).Lifecycle.Start(spec, nil); err != nil || leads() { // the reconciler misses the member
+	if err := c.host(1).Lifecycle.Start(spec); err != nil || leads() { // the reconciler misses the member
 		t.Errorf("after a restart with a damaged record, it leads the same term again: %v", err)
 	}
 }

@@ -33,7 +33,7 @@ func TestAGrantIsForOneMember(t *testing.T) {
 		t.Fatal("still good when the member is gone")
 	}
 	spec := Spec{Group: g1, Member: 2, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 2, Node: ident.NodeID(1)}}}
-	if err := h.Lifecycle.Start(spec, nil); err != nil {
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	if !h.Calls.Expired(grant) {

@@ -24,7 +24,7 @@ func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	h := c.host(1)
 	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
-	if err := h.Lifecycle.Start(spec, nil); err != nil {
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	meta := spec.InitialMeta()
@@ -56,7 +56,7 @@ func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 	}
 	spec.Member = 4 // the group's next member on this node
 	spec.InitialVoters = append(spec.InitialVoters, Peer{Member: 4, Node: 1})
-	if err := h.Lifecycle.Start(spec, nil); err != nil {
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	if err := h.Snapshots.Snapshot(8, header, bytes.NewReader(body)); !errors.Is(err, group.ErrNoMember) {

@@ -21,7 +21,7 @@ func (h *Lifecycle) Hold(ctx context.Context, driver ident.NodeID, wanted []stor
 	rows := make([]*residency.Unloaded, len(wanted))
 	for i, k := range wanted {
 		rows[i] = h.members.Hold(k.Group, func(u *residency.Unloaded) bool {
-			return u.Common.Member == k.Member && u.Common.Sealed == 0 && u.Size <= held.SmallState
+			return u.Common.Member == k.Member && mayMoveUnloaded(u)
 		})
 	}
 	submitted := h.submitAll(ctx) // an event loop may have deleted the log of one of them, which must not overtake our writes
@@ -80,7 +80,12 @@ func (h *Lifecycle) MayHold(g ident.GroupID) bool {
 }
 
 func (h *shared) isSmall(g ident.GroupID, u *residency.Unloaded) bool {
-	return u != nil && u.Size <= held.SmallState && u.Common.Sealed == 0 && !h.disk.Rows.Has(store.Key{Group: g, Member: u.Common.Member})
+	return u != nil && mayMoveUnloaded(u) && !h.disk.Rows.Has(store.Key{Group: g, Member: u.Common.Member})
+}
+
+// mayMoveUnloaded is false for a leader with work, because a seed cannot tell a new member of that.
+func mayMoveUnloaded(u *residency.Unloaded) bool {
+	return u.Size <= held.SmallState && u.Common.Sealed == 0 && !leadsWithWork(u)
 }
 
 // HasRoom reports whether the disk is well enough for held members and seeds. Held members count as loading, so they would hold up the loads that shrink

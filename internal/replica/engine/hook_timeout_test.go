@@ -101,7 +101,7 @@ func TestWhileLeadingWaitsForThatOfAnEarlierMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	spec.Member, spec.InitialVoters = 2, []Peer{{Member: 2, Node: 1}}
-	if err := h.Lifecycle.Start(spec, nil); err != nil {
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	c.leader(g1)

@@ -175,7 +175,7 @@ func TestHooksAreToldOfMembers(t *testing.T) {
 	c.command(g1, Proposal{Body: number(1)})
 	spec, _ := c.host(1).Directory.Spec(g1)
 	spec.Member = 4
-	if err := c.host(4).Lifecycle.Start(spec, nil); err != nil {
+	if err := c.host(4).Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	for _, step := range []struct {

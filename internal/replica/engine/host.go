@@ -32,6 +32,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/resting"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
@@ -73,6 +74,8 @@ type HostConfig struct {
 	OnTimersLost func(name string, cause trouble.LossCause, lost timers.Sample)
 	// OnErrands is called when a group that is led here may have something new to send, see ReadLedger. It must not block.
 	OnErrands func(g ident.GroupID, name, typeName string, urgent bool)
+	// IsUndeliverable is coordinator.Courier.IsUndeliverable. It may be nil.
+	IsUndeliverable func(ident.GroupID) bool
 	// OnDirect gets the direct transactions that groups led here coordinate, and reports whether it takes them. It must not block.
 	OnDirect func(*coordinator.Parked) bool
 	// OnRenewHold answers a request that protocol.Request.RenewsHold, for a hold that exists. It must not block.
@@ -236,7 +239,10 @@ func NewHost(c HostConfig) (*Host, error) {
 	}
 	h.calls = watchdog.New(watchdog.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.Effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: func(f func()) { h.background(func(context.Context) { f() }) }, Now: h.Clock.Now, Rand: c.Rand, Log: h.limited})
+	h.Effects = effects.NewRunner(h.ctx, effects.Config{
+		Exec: h.exec, Go: func(f func()) { h.background(func(context.Context) { f() }) }, Now: h.Clock.Now, Rand: c.Rand,
+		Log: h.limited, Load: h.loader.loadForEffects, Change: h.Calls.ChangeEffects,
+	})
 	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: c.Manual, OnFailure: h.diskFailed}
 	h.disk.Rows = rowstore.New(rowstore.Config{Options: c.Rows, Snapshots: h.store, Exec: h.exec, Rand: c.Rand, OnDamage: h.loader.rowsDamaged, OnFailure: h.diskFailed})
 	h.appliers = applier.Node{
@@ -251,9 +257,8 @@ func NewHost(c HostConfig) (*Host, error) {
 	if c.Indexes != nil {
 		h.appliers.SendEntries = c.Indexes.SendEntries
 	}
-	h.Lifecycle.resting.Objects = objectTypes(c.Types)
-	h.loader.records.DueOfMark = dueOfMarks(c.Types)
-	h.Lifecycle.resting.DueOfMark = h.loader.records.DueOfMark
+	h.Lifecycle.resting.Types = resting.TypesOf(c.Types)
+
 	for i := range c.Loops {
 		h.loops = append(h.loops, newLoop(h, i))
 	}

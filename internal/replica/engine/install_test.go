@@ -34,7 +34,7 @@ func TestSnapshotDuringInstallIsRefused(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	h := c.host(ident.NodeID(1))
-	if err := h.Lifecycle.Start(spec, nil); err != nil {
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	m := h.member(g1)
@@ -81,7 +81,7 @@ func TestInstallLetsGoOfTheOldStateFirst(t *testing.T) {
 	old := func() group.Machine { return state.Machine() } // asked by the member's own apply worker
 	c := newCluster(t, 1, group.RawType("sum", func() group.Machine { return &frugal{old: old} }))
 	h := c.host(1)
-	if err := h.Lifecycle.Start(oneOfThree, nil); err != nil {
+	if err := h.Lifecycle.Start(oneOfThree); err != nil {
 		t.Fatal(err)
 	}
 	h.member(g1).changeState(func(s *rsm.State) { state = s })

@@ -99,7 +99,7 @@ func TestHazard370_AMemberWithADamagedRecordOutlastsAnyPromise(t *testing.T) {
 	h.kept = unreadableRecords{store.OpenMemory("n")}
 	h.fs = crashfs.New()
 	h.boot()
-	if err := errors.Join(h.Lifecycle.Start(oneOfThree, nil), h.failure()); err != nil {
+	if err := errors.Join(h.Lifecycle.Start(oneOfThree), h.failure()); err != nil {
 		t.Fatal(err)
 	}
 	if !h.Core(g1).UsesLeases() || h.Core(g1).TicksToElection() < int(time.Minute/h.tick) {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -19,23 +20,35 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
-// ReadLedger calls read with the state of a group between two entries. read must not wait, or keep anything that the state may change. The error is
-// ErrNotLeader if the group is not led here, or is closed or unloaded, and ErrBusy if a command runs for long.
+// ReadLedger calls read with the state of a group between two entries. read must not wait, or keep anything that the
+// state may change. It loads a leader that has effects or messages. The error is ErrNotLeader if the group is not led
+// here, is closed, or is unloaded without such work, and ErrBusy if a command runs for long.
 func (h *Calls) ReadLedger(g ident.GroupID, read func(*rsm.State)) error {
-	m := h.member(g)
-	if m == nil || m.applier.Leadership.Leading() == 0 {
+	found, err := h.loader.withLeader(h.ctx, g, func(m *member) error {
+		if m.applier.Leadership.Leading() == 0 {
+			return ErrNotLeader
+		}
+		return h.readLedgerOf(m, read)
+	})
+	if !found && err == nil {
 		return ErrNotLeader
 	}
-	return h.readLedgerOf(m, read)
+	return err
 }
 
-// ReadAnyLedger is ReadLedger for a member that need neither lead nor be loaded.
+// ReadAnyLedger is ReadLedger for a member that need neither lead nor be loaded. It skips one that is busy, has failed
+// or is gone, so an error means that this node could not load the member.
 func (h *Calls) ReadAnyLedger(ctx context.Context, g ident.GroupID, read func(*rsm.State)) error {
-	m, err := h.loader.loaded(ctx, g)
-	if err != nil {
-		return err
+	_, err := withLoaded(ctx, h.loader, g, func(m *member) ([]byte, error) {
+		if err := h.readLedgerOf(m, read); errors.Is(err, applier.ErrUnloaded) {
+			return nil, err
+		}
+		return nil, nil
+	})
+	if errors.Is(err, applier.ErrBusy) || errors.Is(err, group.ErrMemberFailed) || errors.Is(err, group.ErrNoMember) {
+		return nil
 	}
-	return h.readLedgerOf(m, read)
+	return err
 }
 
 func (h *Calls) readLedgerOf(m *member, read func(*rsm.State)) error {
@@ -49,8 +62,8 @@ func (h *Calls) readLedgerOf(m *member, read func(*rsm.State)) error {
 	})
 }
 
-// LoadLedger is ReadAnyLedger, and waits until the member has its state. A sealed group is unloaded even if it has
-// messages left.
+// LoadLedger is ReadAnyLedger for a caller that needs this very member. It waits until the member has its state, and
+// keeps it loaded for a while, because a sealed group is unloaded even if it has messages left.
 func (h *Calls) LoadLedger(ctx context.Context, g ident.GroupID, read func(*rsm.State)) error {
 	_, err := withLoaded(ctx, h.loader, g, func(m *member) ([]byte, error) {
 		m.stay.used.Store(true)
@@ -157,6 +170,12 @@ func (h *Reports) LedgerTotals() (t LedgerTotals) {
 		}
 	}
 	return t
+}
+
+// LeadsUnloaded reports whether LedgerTotals leaves out a group that is led here and has effects or messages.
+func (h *Reports) LeadsUnloaded(g ident.GroupID) bool {
+	_, u := h.find(g)
+	return leadsWithWork(u)
 }
 
 // LifeOver is the life of a group that has ended for good.

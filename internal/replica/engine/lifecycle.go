@@ -14,7 +14,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/resting"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -85,15 +84,13 @@ func (h *Lifecycle) DeleteOrphans() error {
 }
 
 // Start records a member durably and runs it. It does nothing if the member runs already, and returns ErrGroupExists if
-// another member of the group does. A new member that begins with a seed stays unloaded. seed may be nil.
-func (h *Lifecycle) Start(spec Spec, seed *resting.Seed) error {
-	return h.startWith(spec, seed, h.TrustIn(&spec))
-}
+// another member of the group does.
+func (h *Lifecycle) Start(spec Spec) error { return h.startWith(spec, h.TrustIn(&spec)) }
 
 // StartSetBack is Start for a member that may have been deleted here. It stays stopped, so the fleet replaces it.
-func (h *Lifecycle) StartSetBack(spec Spec) error { return h.startWith(spec, nil, damage.TrustNone) }
+func (h *Lifecycle) StartSetBack(spec Spec) error { return h.startWith(spec, damage.TrustNone) }
 
-func (h *Lifecycle) startWith(spec Spec, seed *resting.Seed, trust damage.Trust) error {
+func (h *Lifecycle) startWith(spec Spec, trust damage.Trust) error {
 	if hosted, ok := h.directory.Info(spec.Group); ok {
 		return sameMember(&spec, hosted.Member)
 	}
@@ -111,9 +108,6 @@ func (h *Lifecycle) startWith(spec Spec, seed *resting.Seed, trust damage.Trust)
 	}
 	if err := h.disk.Save(&r); err != nil {
 		return err
-	}
-	if seed != nil && errors.Is(err, store.ErrNotFound) && trust != damage.TrustNone && h.plant(&r.Spec, seed) {
-		return nil
 	}
 	// It may have led the first term already.
 	if !errors.Is(err, store.ErrNotFound) || trust != damage.TrustNew && r.FirstLeader() == consensus.MemberID(r.Member) {

@@ -169,11 +169,17 @@ func (m *member) loseLeader() {
 	switch {
 	case m.spec.Group.IsCatalog():
 		m.core.Wake()
-	case m.applier.HasHooks() || m.applier.Sealed() != 0 || !m.idleUntilDue():
+	case m.applier.HasHooks() || m.applier.Sealed() != 0 || !m.isUnused() || m.needsLeader():
 		m.loop.setPace(m, liveness.Leaderless)
 	default:
 		m.core.ForgetLeader()
 	}
+}
+
+// needsLeader reports whether effects, messages or watchers wait for the member.
+func (m *member) needsLeader() bool {
+	ld := &m.applier.Leadership
+	return ld.HasEffects() || ld.Effects().Runs() > 0 || m.applier.IsWatched()
 }
 
 // wakeBehind wakes some groups with members that lack entries and are back. It leaves that to the leader if there is one. Without a quorum a

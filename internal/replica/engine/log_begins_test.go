@@ -32,7 +32,7 @@ func TestHazard79_ASnapshotMayComeBeforeTheLog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newByHand(t)
-			if err := h.Lifecycle.Start(spec, nil); err != nil {
+			if err := h.Lifecycle.Start(spec); err != nil {
 				t.Fatal(err)
 			}
 			for h.StepLoop(0) || h.StepApply() {

@@ -71,6 +71,7 @@ type eventLoop struct {
 	parked         parked.Table
 	cleanups       cleanup.Table
 	records        records.Loop
+	watches        idleWatches
 	note           []byte // of the message that is being sent
 	hand           int    // position in members, see makeRoom
 
@@ -158,6 +159,7 @@ func (l *eventLoop) shutdown() {
 		l.writeCommit(m)
 		l.setPace(m, liveness.Halted)
 	}
+	l.watches.end(ErrStopped, func(ident.GroupID) bool { return true })
 }
 
 // inOrder returns the loop's members in a list that stays as it is while they change. In a simulated run the order is always the same.
@@ -264,6 +266,7 @@ func (l *eventLoop) handle(in *inbox) {
 		l.cleanUpDue()
 		l.visitDue()
 		l.records.Tick()
+		l.watches.check(l)
 		l.parked.Tick()
 	}
 	l.flush()

@@ -59,8 +59,6 @@ func (m *member) causeToStay() residency.Cause {
 		return residency.Effects
 	case a.Ledger().Errands:
 		return residency.Messages
-	case a.IsWatched():
-		return residency.Watched
 	}
 	return residency.Called
 }
@@ -82,21 +80,13 @@ func (h *loader) delaysAppointment(u *residency.Unloaded) bool {
 	if u.Work == residency.HasTransaction || u.Work == residency.WorkUnknown {
 		return false
 	}
-	return h.memory.RefusesPossibleWork(u.Common.Type) || (h.memory.IsFullOfCalled() && u.Due > h.clock.Now().UnixNano())
-}
-
-// checkWatch returns an error if a new watcher would keep one group too many in memory.
-func (m *member) checkWatch() error {
-	if m.host.memory.RefusesWatches(m.spec.Type) && m.causeToStay() == residency.Called {
-		return m.memoryIsTaken()
-	}
-	return nil
+	return h.memory.IsOverrun(u.Common.Type) || (h.memory.IsFullOfCalled() && u.Due > h.clock.Now().UnixNano())
 }
 
 // checkMachineCommand returns an error if a command of a state machine might keep one group too many in memory. Unlike
 // the leader of an object, that of a state machine does not know what a command does before it is committed.
 func (m *member) checkMachineCommand(p *queue.Proposal) error {
-	if !m.host.memory.RefusesPossibleWork(m.spec.Type) {
+	if !m.host.memory.IsOverrun(m.spec.Type) {
 		return nil
 	}
 	k := m.applier.Kind()
@@ -148,5 +138,5 @@ func (m *member) mayRefuseForMemory(p *queue.Proposal) bool {
 func (m *member) memoryIsTaken() error {
 	return errortable.Errorf(errortable.ErrMemoryShort,
 		"group %q: too many groups of type %s stay in the memory of node %s "+
-			"for effects, messages or watches: try again later, and see fleetctl doctor", m.spec.Name, m.spec.Type, m.host.node)
+			"for effects or messages: try again later, and see fleetctl doctor", m.spec.Name, m.spec.Type, m.host.node)
 }

@@ -424,7 +424,7 @@ func TestPendingTimersAndEffectsGoWithTheState(t *testing.T) {
 	c.setClocksForward(time.Hour)
 	c.restartAll() // a clock that leaps alone is not believed at once
 	spec := Spec{Group: 2, Member: 1, Name: "g2", Type: "tower", Config: rsm.EncodeConfig(quick), Loaded: true, InitialVoters: []Peer{{Member: 1, Node: 1}}}
-	if err := c.host(1).Lifecycle.Start(spec, nil); err != nil {
+	if err := c.host(1).Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.host(1).Snapshots.LoadState(ctx, 2, 1, bytes.NewReader(saved)); err != nil {

@@ -40,7 +40,7 @@ func (m *member) outlook() records.Outlook {
 func (m *member) fitsRecord() bool {
 	a := &m.applier
 	inUse := a.Sealed() == 0 && !a.Ledger().Dormant && !a.AwaitsRestore() && a.TimerTrouble() == nil
-	maySleep := a.UnloadAfter() > 0 && a.Config().ElectionTimeout >= liveness.NodeTimeout
+	maySleep := a.UnloadAfter() > 0 && liveness.MayUnload(a.Config())
 	return a.IsObject() && inUse && maySleep && a.Snapshots.SnapshotSize() <= durable.LongSnapshot
 }
 

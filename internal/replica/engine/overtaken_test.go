@@ -11,7 +11,7 @@ import (
 // A member writes a snapshot, and meanwhile installs a newer one. The older one does not replace the newer one.
 func TestHazard25_OlderSnapshotDoesNotReplaceANewerOne(t *testing.T) {
 	h := newByHand(t)
-	if err := h.Lifecycle.Start(oneOfThree, nil); err != nil {
+	if err := h.Lifecycle.Start(oneOfThree); err != nil {
 		t.Fatal(err)
 	}
 	h.settle()
@@ -90,7 +90,7 @@ func TestHazard26_CrashBetweenSnapshotAndLog(t *testing.T) {
 // A late Unfence may come after a later recovery has begun, or while the group is being removed. It changes neither.
 func TestHazard38_LateUnfenceUndoesNothing(t *testing.T) {
 	h := newByHand(t)
-	if err := h.Lifecycle.Start(oneOfThree, nil); err != nil {
+	if err := h.Lifecycle.Start(oneOfThree); err != nil {
 		t.Fatal(err)
 	}
 	h.settle()

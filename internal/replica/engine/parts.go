@@ -21,7 +21,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/snapshotlimit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -149,7 +148,6 @@ func (h *Host) connect() *Host {
 	h.Health.reserve = reserve.Reserve{Node: s.node, Log: s.wal, Peers: &health.peers, Now: s.exec.Monotonic}
 	h.Versions = Versions{shared: s, clock: clock, health: health}
 	h.Versions.Nodes = builds.Nodes{Here: s.node, Own: s.config.Build, Published: s.config.Builds, Peers: &health.peers}
-	h.Versions.Wrapped = program.WrappedAmong(s.config.Types)
 	h.Directory = Directory{shared: s, health: health, roster: roster.New()}
 	h.loader = loader{shared: s, host: h, clock: clock, health: health, directory: directory, loadWorkers: workers.NewPool()}
 	l.saver = saving.Saver{Workers: s.snapshotWorkers, Manual: s.config.Manual}

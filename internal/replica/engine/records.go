@@ -2,19 +2,13 @@ package engine
 
 import (
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
-	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -105,31 +99,5 @@ func onlyFolds(waiters []residency.Waiter) bool {
 func (m *member) leaveAtOnce() {
 	if m.pace() == liveness.Asleep {
 		m.loop.putOff(m, liveness.Asleep, 1)
-	}
-}
-
-// objectTypes returns the names of the types whose groups are objects.
-func objectTypes(types []group.Type) map[string]bool {
-	names := make(map[string]bool)
-	for _, t := range types {
-		if d := typedef.Of(t); d != nil {
-			names[t.TypeName()], _ = d.Object()
-		}
-	}
-	return names
-}
-
-// dueOfMarks returns applier.DueOfMark for the types of this build. It knows nothing about other types.
-func dueOfMarks(types []group.Type) func(typeName string, mark store.Due) (due int64, known bool) {
-	removeAfter := make(map[string]func() time.Duration)
-	for _, t := range types {
-		removeAfter[t.TypeName()] = sync.OnceValue(func() time.Duration { return program.RemoveAfter(t.NewMachine()) })
-	}
-	return func(typeName string, mark store.Due) (int64, bool) {
-		after := removeAfter[typeName]
-		if after == nil {
-			return 0, false
-		}
-		return applier.DueOfMark(mark, after())
 	}
 }

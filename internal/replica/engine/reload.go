@@ -219,10 +219,11 @@ func (h *loader) reopen(g ident.GroupID, u *residency.Unloaded) (m *member, smal
 		}
 		rested := u.Rested()
 		rested.Behind = h.health.behind.Of(g)
-		if info.Leader == 0 || u.Open > 0 {
+		if info.Leader == 0 || u.Open > 0 || u.AwaitsFirstEntry() {
 			rested = consensus.Rested{} // go on as after a restart: its leader is gone, or it must ask what became of its last entries
 		}
 		_, err = m.load(consensus.Start{Rested: rested, Applied: u.Index}, small, u.Common.Unlogged)
+		m.log.unlogged = m.log.unlogged && !u.Common.LogBegins
 	}
 	return m, small, err
 }
@@ -319,7 +320,7 @@ func (m *member) reloaded(err error) {
 	if leaderless && u.Work != residency.NoWork {
 		m.core.Wake()
 	}
-	if err == nil && u.Open > 0 {
+	if err == nil && (u.Open > 0 || u.AwaitsFirstEntry()) {
 		m.core.AskForLeader()
 	} else if err == nil && onlyFolds(waiters) && u.Work == residency.NoWork && h.Health.behind.Of(g) == nil {
 		m.core.SleepLeaderless()
@@ -336,6 +337,10 @@ func (m *member) reloaded(err error) {
 		h.appliers.SomeAwaitRestore.Store(true)
 	}
 	m.begin(false, err)
+	m.loop.watches.giveBack(m)
+	if u.Work != residency.NoWork {
+		h.Effects.Forget(g) // unless the member has resumed them, it no longer leads
+	}
 	for _, w := range waiters {
 		for _, msg := range w.Messages {
 			m.loop.step(&inMessage{member: m, from: msg.From, boot: msg.Boot, body: msg.Body})

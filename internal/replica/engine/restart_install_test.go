@@ -77,7 +77,7 @@ func (h *byHand) settle() {
 // entry are known to be committed. Then it ends the host.
 func (h *byHand) threeEntries(spec Spec) {
 	h.t.Helper()
-	if err := h.Lifecycle.Start(spec, nil); err != nil {
+	if err := h.Lifecycle.Start(spec); err != nil {
 		h.t.Fatal(err)
 	}
 	h.settle()

@@ -16,7 +16,7 @@ import (
 // comes first. Its member starts at once, so that its state is read meanwhile. It removes from logs those that have a record.
 func (h *Lifecycle) leaveOnDisk(logs map[wal.Member]bool) (others []store.MemberRecord, err error) {
 	var newest ident.GroupID
-	w := h.resting.NewResumer(h.types, h.hooks, h.config.Deaths)
+	w := h.resting.NewResumer(h.hooks, h.config.Deaths)
 	h.members.Listing(true, 0)
 	for page, err := range h.store.MemberPages() {
 		for i := 0; i < len(page) && err == nil; i++ {

@@ -23,15 +23,5 @@ func (h *Lifecycle) Seeds(groups []ident.GroupID) (seeds []resting.Seed) {
 	return seeds
 }
 
-// plant is resting.Node.Plant for a member that may stay unloaded.
-func (h *Lifecycle) plant(spec *Spec, seed *resting.Seed) bool {
-	mayStayUnloaded := !spec.IsInitial() && h.hooks[spec.Type] == nil
-	if !mayStayUnloaded || !h.HasRoom() || !h.resting.Plant(spec, seed) {
-		return false
-	}
-	h.maintenance.NoteArrival(spec.Group)
-	return true
-}
-
 // ExpectSeeds must be called before seeds are fetched, and end when they are planted, see erasure.Eraser.ExpectSeeds.
 func (h *Lifecycle) ExpectSeeds() (end func()) { return h.maintenance.ExpectSeeds() }

@@ -14,7 +14,7 @@ func TestHazard53_ANodeSpeaksForItsOwnMembersOnly(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	h := c.host(1)
-	if err := h.Lifecycle.Start(spec, nil); err != nil {
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	m := h.member(g1)

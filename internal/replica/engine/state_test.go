@@ -26,7 +26,7 @@ func (c *cluster) addLoaded(g ident.GroupID, on ...ident.NodeID) {
 	}
 	for i, id := range on {
 		spec.Member = ident.MemberID(i + 1)
-		if err := c.host(id).Lifecycle.Start(spec, nil); err != nil {
+		if err := c.host(id).Lifecycle.Start(spec); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -161,13 +161,13 @@ func TestALoadedGroupDoesNotWaitForALongElectionTimeout(t *testing.T) {
 	spec := Spec{Group: g1, Member: 1, Name: "loaded", Type: "sum", Config: rsm.EncodeConfig(group.Config{ElectionTimeout: time.Minute}), Loaded: true,
 		InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}}}
 	c.cutOff(1, true)
-	if err := errors.Join(c.host(1).Lifecycle.Start(spec, nil),
+	if err := errors.Join(c.host(1).Lifecycle.Start(spec),
 		c.host(1).Snapshots.LoadState(t.Context(), g1, 1, rsm.NewStream(bytes.NewReader(number(42))))); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("it asks for votes", func() bool { info, _ := c.host(1).Directory.Info(g1); return info.Role == consensus.PreCandidate })
 	spec.Member = 2
-	if err := c.host(2).Lifecycle.Start(spec, nil); err != nil {
+	if err := c.host(2).Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	c.cutOff(1, false)

@@ -278,11 +278,13 @@ func (h *Reports) Pending(g ident.GroupID, limit int) (applier.Pending, error) {
 	return m.applier.Queries.Pending(limit)
 }
 
-// LoadPending is Pending, after it has loaded a member that has timers.
+// LoadPending is Pending, after it has loaded a member that has timers, or that leads and has effects or messages.
 func (h *Reports) LoadPending(ctx context.Context, g ident.GroupID, limit int) (applier.Pending, error) {
 	for { // the member may be unloaded again before it is asked
 		p, err := h.Pending(g, limit)
-		if err != nil || p.Timers+p.FailedTimers == 0 || limit == 0 || len(p.FirstTimers)+len(p.FirstFailed) > 0 {
+		lacksTimers := p.Timers+p.FailedTimers > 0 && limit > 0 && len(p.FirstTimers)+len(p.FirstFailed) == 0
+		lacksWork := p.Ledger == nil && h.LeadsUnloaded(g) || errors.Is(err, applier.ErrUnloaded)
+		if !lacksTimers && !lacksWork {
 			return p, err
 		}
 		m, err := h.loader.loaded(ctx, g)

@@ -43,7 +43,7 @@ func TestAMemberThatWasSetBackIsNotKeptInMemory(t *testing.T) {
 	}
 	other := oneOfThree
 	other.Member++
-	if err := h.Lifecycle.Start(other, nil); !errors.Is(err, ErrGroupExists) {
+	if err := h.Lifecycle.Start(other); !errors.Is(err, ErrGroupExists) {
 		t.Errorf("another member of its group starts: %v", err)
 	}
 	if h.member(g1) != nil {
@@ -54,7 +54,7 @@ func TestAMemberThatWasSetBackIsNotKeptInMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.settle()
-	if err := h.Lifecycle.Start(other, nil); err != nil || h.failure() != nil {
+	if err := h.Lifecycle.Start(other); err != nil || h.failure() != nil {
 		t.Errorf("its successor: %v, %v", err, h.failure())
 	}
 }

@@ -23,7 +23,7 @@ func (h *heldTimers) AfterFunc(d time.Duration, f func()) func() bool {
 // Hazard 123: all members of a group fail, as when its machine panics, so nobody can lead. They wake each other less and less often.
 func TestHazard123_FailedMembersWakeEachOtherLessAndLess(t *testing.T) {
 	h := newByHand(t)
-	if err := h.Lifecycle.Start(oneOfThree, nil); err != nil {
+	if err := h.Lifecycle.Start(oneOfThree); err != nil {
 		t.Fatal(err)
 	}
 	h.settle()

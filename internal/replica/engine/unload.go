@@ -21,7 +21,8 @@ import (
 // and keeps its last entries as a tail. It leaves early if memory is short, see memory.go, or if it is one of many
 // followers.
 //
-// Members with watchers or hooks stay loaded, and so do the catalog and a leader with effects.
+// Members with hooks stay loaded, and so does the catalog. See waiting_leader.go for effects and messages, and
+// idle_watches.go for watchers.
 
 // MayElect returns false if most of the voters' nodes of a group are gone, as far as this node knows.
 func (h *Directory) MayElect(g ident.GroupID) bool {
@@ -71,13 +72,17 @@ const (
 
 // idle reports whether a record can take the member's place.
 func (m *member) idle() bool {
-	return m.idleUntilDue() && m.mayLeaveUntilDue() || m.isUnused() && m.onlyFollows()
+	if !m.isUnused() {
+		return false
+	}
+	ld := &m.applier.Leadership
+	if ld.HasEffects() && m.onlyWaits() {
+		return m.mayLeaveUntilDue()
+	}
+	return ld.Effects().Runs() == 0 && (!ld.HasEffects() && m.mayLeaveUntilDue() || m.onlyFollows())
 }
 
-// idleUntilDue reports whether the member has nothing to do before a later time, see Applier.NextDue.
-func (m *member) idleUntilDue() bool { return m.isUnused() && !m.applier.Leadership.HasEffects() }
-
-// isUnused reports whether no call, watcher or hook needs the member, and it runs no effect.
+// isUnused reports whether no call, watched query or hook needs the member.
 func (m *member) isUnused() bool {
 	changesLeader := m.handover.Awaited() || m.campaigns || len(m.election.electing) > 0
 	hasCalls := !m.queue.isEmpty() || m.inflight.Len() > 0 || m.reads.Arrived()+m.reads.Len() > 0
@@ -152,7 +157,11 @@ func (l *eventLoop) unload(m *member) {
 		return
 	}
 	rested, ok := m.core.Rest()
-	if !ok || !m.applier.StopIdle() {
+	var effectsWait time.Duration
+	if ok {
+		effectsWait, ok = m.applier.StopIdle(residency.LeastAbsence)
+	}
+	if !ok {
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry/4))
 		return
 	}
@@ -162,7 +171,7 @@ func (l *eventLoop) unload(m *member) {
 		m.log.unlogged = true
 	}
 	l.writeCommit(m)
-	l.leave(m, rested)
+	l.leave(m, rested, effectsWait)
 }
 
 // tail returns the size of the entries behind the snapshot of a small object, and 0 for any other member.
@@ -216,8 +225,8 @@ func (m *member) saveBeforeLeaving() (waits bool) {
 	return true
 }
 
-// leave replaces a member that has stopped by its record.
-func (l *eventLoop) leave(m *member, rested consensus.Rested) {
+// leave replaces a member that has stopped by its record. effectsWait is from StopIdle.
+func (l *eventLoop) leave(m *member, rested consensus.Rested, effectsWait time.Duration) {
 	h, a, info := l.host, &m.applier, m.published()
 	if m.stay.early.Load() {
 		h.memory.LeftEarly()
@@ -236,15 +245,16 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested) {
 			LeaderBoot: cmp.Or(m.leaderBoot, h.Health.peers.Of(info.Leader).Boot),
 			Sealed:     info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.log.unlogged, Leases: m.core.UsesLeases(),
 			Promise: uint64(m.core.PromiseTicks()), TimerTrouble: a.TimerTrouble(),
-			Follows: m.mayFollowAsRecord(),
+			Follows: m.mayFollowAsRecord(), RemoveAfter: time.Duration(a.RemoveAfter()),
 		},
 	}
 	if a.Leadership.HasEffects() {
-		u.Work, u.Due = m.outlook().Work(), h.Clock.RoughNow()
+		u.Work, u.Due = m.outlook().Work(), m.dueWithWork(effectsWait)
 	}
 	if !m.disk.Mark().Recorded && m.disk.ChangedLease() == nil {
 		u.Origin = residency.OriginOf(&m.spec)
 	}
+	l.watches.keep(m)
 	h.members.Remove(m.spec.Group, m, u)
 	l.setPace(m, liveness.OnDisk)
 	m.applier.Leadership.Resign()

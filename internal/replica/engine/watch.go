@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"errors"
+
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -37,8 +39,16 @@ func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, left fun
 	}) {
 		err = ErrStopped
 	}
-	if err != nil {
-		h.loader.afterLoad(g, len(query)+logentry.ItemOverhead, err, again, refuse)
+	if err == nil {
+		return
+	}
+	load := func() { h.loader.afterLoad(g, len(query)+logentry.ItemOverhead, err, again, refuse) }
+	if l := h.loopOf(g); !errors.Is(err, applier.ErrUnloaded) || !l.call(func() {
+		if t := l.watches.tableOf(l.host, g); t == nil || !t.Renew(query, known, left, done) {
+			load()
+		}
+	}) {
+		load()
 	}
 }
 
@@ -53,12 +63,6 @@ func (m *member) startPoll(query []byte, known watch.Known, left func() error, d
 		return
 	case m.applier.Queries.PollsEnded(query, known, done):
 		return
-	}
-	if known.Sum == [16]byte{} { // a watch that has begun goes on
-		if err := m.checkWatch(); err != nil {
-			done(watch.Answer{}, err)
-			return
-		}
 	}
 	m.upkeep.noteUse(m)
 	m.applier.Queries.Poll(query, known, left, func(a watch.Answer, err error) {

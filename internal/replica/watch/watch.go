@@ -175,8 +175,13 @@ func (t *Table) Poll(query []byte, known Known, left func() error, done func(Ans
 		t.byQuery[w.query] = w
 		t.all, t.due = append(t.all, w), append(t.due, w)
 	}
+	t.add(w, p)
+}
+
+// add lets a poll wait, unless it can be answered now. The caller holds t.mu.
+func (t *Table) add(w *watchedQuery, p *poll) {
 	w.used = true
-	if known.Sum == [16]byte{} && w.newest.index != 0 && !w.stale && t.isOld(&w.newest) {
+	if p.known.Sum == [16]byte{} && w.newest.index != 0 && !w.stale && t.isOld(&w.newest) {
 		if w.stale = true; !t.applied { // otherwise it is a part of the next round, which must not be put off
 			t.due = append(t.due, w)
 		}
@@ -346,7 +351,7 @@ func (t *Table) sweep() {
 	for _, w := range t.all {
 		for len(w.polls) > 0 && w.polls[0].until <= now {
 			w.polls[0].done(Answer{Index: w.polls[0].known.Index}, nil)
-			w.polls = slices.Delete(w.polls, 0, 1)
+			w.polls, w.used = slices.Delete(w.polls, 0, 1), true // its watcher will probably ask again
 		}
 	}
 	t.keep(func(w *watchedQuery) bool {

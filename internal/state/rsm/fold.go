@@ -18,8 +18,9 @@ var ErrNeedsProgram = errors.New("the state cannot be computed without the progr
 // Fold returns the snapshot that follows from an object's snapshot at an index and the entries after it. An entry
 // without a batch is nil. Fold runs no code of the program, and ignores id.Type and id.Guard.
 //
-// It returns ErrNeedsProgram for a state machine, for an object without data, and for an entry that is not ordinary,
-// see logentry.IsOrdinary. The object's rows must not be on disk.
+// The snapshot may also be that of a new group, whose first command makes it an object. Fold returns ErrNeedsProgram if
+// the result is a state machine or an object without data, and for an entry that is not ordinary, see
+// logentry.IsOrdinary. The object's rows must not be on disk.
 func Fold(id program.Identity, snapshot []byte, index uint64, entries [][]byte) ([]byte, error) {
 	id.Type, id.Guard = nil, nil
 	var s State
@@ -39,7 +40,7 @@ func Fold(id program.Identity, snapshot []byte, index uint64, entries [][]byte) 
 			}
 		}
 	}
-	if len(s.Object.Data()) == 0 { // its snapshot shows a new machine
+	if !s.IsObject() || len(s.Object.Data()) == 0 { // its snapshot shows a new machine
 		return nil, ErrNeedsProgram
 	}
 	folded := bytes.NewBuffer(make([]byte, 0, len(snapshot)+256))
@@ -54,12 +55,12 @@ func (s *State) restoreObject(r *bytes.Buffer, index uint64) error {
 	switch {
 	case err != nil:
 		return err
-	case !h.isObject:
+	case !h.isObject && (index != 1 || s.rowsFollow):
 		return ErrNeedsProgram
 	case s.Index != index:
 		return fmt.Errorf("the snapshot of index %d holds the state of index %d: %w", index, s.Index, binfmt.ErrMalformed)
 	}
-	if err := s.followRules(s.Rules); err != nil {
+	if err := s.followRules(s.Rules); err != nil || !h.isObject { // the first command replaces the new machine
 		return err
 	}
 	store, err := s.readRows(r, nil)

@@ -12,14 +12,23 @@ import (
 // MaxFirstBody is the size in bytes of the largest NewMember.Body.
 const MaxFirstBody = inlineLimit
 
-// A NewMember is a member that begins with a small snapshot. The store computes Snapshot.Size and Snapshot.CRC.
+// A NewMember is a member that begins with a small snapshot, or with none if its Index is 0. The store computes
+// Snapshot.Size and Snapshot.CRC, and checks them if they are set.
 type NewMember struct {
 	MemberRecord
 	Body []byte
 }
 
+func (m *NewMember) hasSnapshot() bool { return m.Snapshot.Index != 0 }
+
 func (m *NewMember) check() error {
-	return cmp.Or(checkRecord(m.Key, m.Record), checkSnapshot(&m.Snapshot), checkSize("body", len(m.Body), MaxFirstBody))
+	if !m.hasSnapshot() {
+		return checkRecord(m.Key, m.Record)
+	}
+	return cmp.Or(
+		checkRecord(m.Key, m.Record), checkSnapshot(&m.Snapshot), checkSize("body", len(m.Body), MaxFirstBody),
+		checkBody(&m.Snapshot, int64(len(m.Body)), crc32.Checksum(m.Body, castagnoli)),
+	)
 }
 
 func (m *NewMember) header() header {
@@ -38,11 +47,13 @@ func (d *disk) AddMembers(members []NewMember) error {
 		if err := m.check(); err != nil {
 			return fmt.Errorf("store: add %s: %w", m.Key, err)
 		}
-		key, h := appendKey(nil, m.Key), m.header()
-		snapshot := h.append(make([]byte, 0, headerFixed+len(h.Config)+DueBytes+4+len(m.Body)))
-		record := seal(bucketMembers, key, append(key[:keyBytes:keyBytes], m.Record...))
-		all[i] = encoded{key, record, append(snapshot, m.Body...)}
-		size += len(record) + len(all[i].snapshot)
+		key := appendKey(nil, m.Key)
+		all[i] = encoded{key: key, record: seal(bucketMembers, key, append(key[:keyBytes:keyBytes], m.Record...))}
+		if m.hasSnapshot() {
+			h := m.header()
+			all[i].snapshot = append(h.append(make([]byte, 0, headerFixed+len(h.Config)+DueBytes+4+len(m.Body))), m.Body...)
+		}
+		size += len(all[i].record) + len(all[i].snapshot)
 	}
 	err := d.commits.do(size, func(tx *bbolt.Tx) error {
 		records, snapshots := tx.Bucket(bucketMembers), tx.Bucket(bucketSnapshots)
@@ -53,7 +64,11 @@ func (d *disk) AddMembers(members []NewMember) error {
 		}
 		records.FillPercent, snapshots.FillPercent = 0.9, 0.9 // new members mostly come last
 		for _, e := range all {
-			if err := cmp.Or(records.Put(e.key, e.record), snapshots.Put(e.key, e.snapshot)); err != nil {
+			err := records.Put(e.key, e.record)
+			if err == nil && e.snapshot != nil {
+				err = snapshots.Put(e.key, e.snapshot)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -78,7 +93,9 @@ func (m *memory) AddMembers(members []NewMember) error {
 		for _, one := range members {
 			one.MemberRecord = one.Clone()
 			m.members[one.Key] = one.Record
-			m.snapshots[one.Key] = memorySnapshot{one.header(), [][]byte{bytes.Clone(one.Body)}}
+			if one.hasSnapshot() {
+				m.snapshots[one.Key] = memorySnapshot{one.header(), [][]byte{bytes.Clone(one.Body)}}
+			}
 		}
 		return nil
 	})

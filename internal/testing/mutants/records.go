@@ -53,6 +53,27 @@ var recordMutants = []Mutant{
 		CaughtBy: simulatedRecords,
 	},
 	{
+		Name: "fold-keeps-the-term-of-its-snapshot", Hazard: 217, File: recordsFold,
+		Old: "entries[i], s.Term = e.Data, e.Term", New: "entries[i] = e.Data",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "fold-drops-the-last-entry", Hazard: 217, File: recordsFold,
+		Old: "entries[i], s.Term = e.Data, e.Term", New: "entries[i], s.Term = e.Data, e.Term\nentries[len(tail)-1] = nil",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "record-logs-no-vote", Hazard: 293, File: recordsLoop,
+		Old:      "s.writes = s.Sync || ",
+		New:      "s.writes = len(s.Entries) > 0 || s.Sync && c.Unlogged || s.Reply.Kind != consensus.MsgVoteReply &&",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "record-begins-its-log-in-a-wrong-term", Hazard: 293, File: recordsLoop,
+		Old: "batch.Reset(key, s.was.Last, s.was.LastTerm,", New: "batch.Reset(key, s.was.Last, s.was.State.Term,",
+		CaughtBy: simulatedRecords,
+	},
+	{
 		Name: "load-overtakes-a-fold", Hazard: 217, File: "internal/replica/engine/residency/load.go",
 		Old: "f.Stage == OnDisk || f.Stage == Writing;", New: "f.Stage <= Folding;",
 		Level: ByTest, Why: "a simulated store commits within the step that folds",

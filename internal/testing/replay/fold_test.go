@@ -34,7 +34,7 @@ func (g *replicaSet) extendTail(entry []byte) {
 		g.checkFold(t)
 		*t = tail{}
 	}
-	if !ordinary || !s.IsObject() {
+	if isNew := s.Index == 1 && s.Ready(); !ordinary || !s.IsObject() && !isNew && t.of == nil {
 		return
 	}
 	if t.of == nil {
@@ -52,7 +52,7 @@ func (g *replicaSet) checkFold(t *tail) {
 		return // a record never folds rows on disk, whose snapshot is encoded in another way
 	}
 	folded, err := rsm.Fold(s.Identity, t.snapshot, t.index, t.entries)
-	if len(s.Object.Data()) == 0 && errors.Is(err, rsm.ErrNeedsProgram) {
+	if (!s.IsObject() || len(s.Object.Data()) == 0) && errors.Is(err, rsm.ErrNeedsProgram) {
 		return
 	}
 	if want := g.snapshot(s); err != nil || !bytes.Equal(folded, want) {

@@ -68,7 +68,7 @@ type countingPoster struct {
 
 func (c countingPoster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	r := &requests[0]
-	if r.PreparesDirect() && c.f.plan.release5 > 0 {
+	if r.PreparesDirect() && c.f.plan.runsRelease5() {
 		c.f.violate(Serial, "a transaction is direct while a node runs release 5")
 	}
 	results := c.Poster.Post(ctx, to, requests...)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -223,7 +224,7 @@ func (m *machine) parts(p *process) deps.Node {
 			if n.place < f.plan.release4 {
 				c.Rules = feature.Release4
 			} else if n.place < f.plan.release5 {
-				c.Rules = feature.Release5
+				c.Rules = cmp.Or(f.plan.formerRules, feature.Release5)
 			}
 			h, err := engine.NewHost(c)
 			n.host = h

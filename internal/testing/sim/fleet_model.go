@@ -15,12 +15,16 @@ import (
 
 func modelPlan(seed uint64) Plan {
 	r := rand.New(rand.NewPCG(seed, 0x6d6f64656c))
-	return Plan{
+	p := Plan{
 		Level: Fleets, Seed: seed, Faults: pick(r, 0, Reorder|Duplicate), Size: Size{Nodes: 3}, zones: 3, loops: 1,
 		latency: pick(r, 200*time.Microsecond, 5*time.Millisecond), sync: pick(r, 100*time.Microsecond, 5*time.Millisecond), pace: 2 * time.Second,
 		round: time.Second, purgeAfter: time.Hour, settle: time.Second,
 		config: group.Config{SleepAfter: time.Second, UnloadAfter: pick(r, time.Millisecond, time.Second), SnapshotLeast: pick[int64](r, 300, 64<<10), SnapshotFactor: 1},
 	}
+	if hasRecords(seed) {
+		p.memory, p.config.UnloadAfter = recordMemory, time.Hour
+	}
+	return p
 }
 
 // modeled is a fleet that does only what a model or a test tells it to.

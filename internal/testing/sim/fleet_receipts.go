@@ -15,7 +15,7 @@ func (f *fleetRun) noteRequest(body []byte) {
 	if len(body) == 0 || rpc.Operation(body[0]) != rpc.OpReceipts {
 		return
 	}
-	if f.plan.release5 > 0 {
+	if f.plan.runsRelease5() {
 		f.violate(Agreement, "receipts are sent while a node runs release 5")
 	}
 	f.countPath(Receipts)

@@ -79,6 +79,9 @@ func (s *fleetStorage) AddMembers(members []store.NewMember) error {
 		if err := s.PutMember(m.Key, m.Record); err != nil {
 			return err
 		}
+		if m.Snapshot.Index == 0 {
+			continue
+		}
 		w, err := s.CreateSnapshot(m.Key)
 		if err != nil {
 			return err
@@ -89,6 +92,7 @@ func (s *fleetStorage) AddMembers(members []store.NewMember) error {
 		if err := w.Commit(m.Snapshot); err != nil {
 			return errors.Join(err, s.Store.DeleteMember(m.Key))
 		}
+		s.m.f.result.Counts["members that begin as records"]++
 	}
 	return nil
 }

@@ -59,6 +59,9 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Fleets, 512128761},     // a replica that failed answered a trial again, and the next call got that answer
 		{Fleets, 2000659999704}, // a group that shrank onto other labels kept a suspect node, and lost the healthy ones
 		{Fleets, 2000232927003}, // a receipt arrived for a replica that had failed before it had any settings
+
+		{Groups, 500000000016}, // a load that overtook a record's first write began the log a second time
+		{Groups, 500000000617}, // the check missed an entry that a record had stored, but never acknowledged
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute

@@ -92,7 +92,7 @@ func (n *node) reconcile() {
 				Group: g.id, Member: want.member, Name: g.name, Type: typeName(g.history.ordinal),
 				Config: rsm.EncodeConfig(w.plan.config), InitialVoters: g.first, Created: epoch,
 			}
-			if err := n.host.Lifecycle.Start(spec, nil); err != nil {
+			if err := n.host.Lifecycle.Start(spec); err != nil {
 				w.after(300*time.Millisecond, func() { w.notify(n) })
 			}
 		}

@@ -26,6 +26,7 @@ type memberLog struct {
 	entries        []logEntry // those after base
 	configs        []configEntry
 	snapshot       uint64 // index of the newest snapshot in the store
+	acknowledged   uint64 // the highest index that the member has acknowledged to a leader
 	lost           bool   // the disk is lost
 	unlogged       bool   // a snapshot has everything: the log was deleted while the member rested, or has not begun
 	deleted        uint64 // the last index of that log
@@ -147,7 +148,9 @@ func (d *disk) rests(m wal.Member, l *memberLog) bool {
 	if err != nil || !ok {
 		return false
 	}
-	if s.Index < l.last() {
+	if l.endsWithOvertakenWrite(s.Index) {
+		l.g.w.result.Counts["unacknowledged entries deleted"]++
+	} else if s.Index < l.last() {
 		l.g.w.violate(Covered, "member %d of group %d: the log up to %d is deleted and the snapshot is of %d", l.id, l.g.id, l.last(), s.Index)
 	}
 	if s.VoteTerm < l.state.Term || s.VoteTerm == l.state.Term && l.state.Vote != 0 && s.Vote != l.state.Vote {
@@ -157,6 +160,13 @@ func (d *disk) rests(m wal.Member, l *memberLog) bool {
 	l.rebase(s.Index, s.Term, true)
 	l.unlogged = true
 	return true
+}
+
+// endsWithOvertakenWrite reports whether a follower has entries after an index that it has never acknowledged. Its
+// record may have written them when a load took over, and the core then drops them if the disk is full.
+func (l *memberLog) endsWithOvertakenWrite(index uint64) bool {
+	last, _ := l.at(l.last())
+	return index < l.last() && l.acknowledged <= index && l.g.leaders[last.term] != l.id
 }
 
 func (d *disk) begin(g *groupModel, m wal.Member) *memberLog {

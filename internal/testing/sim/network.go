@@ -201,6 +201,8 @@ func (w *world) checkMessage(n *node, b []byte) {
 		if !m.Reject && m.Index > 1 { // every member begins with entry 1
 			if l := g.logOf(from); l == nil || l.reach() < m.Index {
 				w.violate(Promised, "group %d: member %d acknowledges %d, on its disk is %s", g.id, from, m.Index, describe(l))
+			} else {
+				l.acknowledged = max(l.acknowledged, m.Index)
 			}
 		}
 	case consensus.MsgVoteReply:

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -120,10 +121,10 @@ func (n *node) open() error {
 		n.rules = trialRules
 	}
 	if until := int64(w.plan.olderRulesFor); w.now < until {
-		n.rules = feature.Release5 - 1
+		n.rules = cmp.Or(w.plan.formerRules, feature.Release5-1)
 	} else if until != 0 && n.rules != 0 {
 		n.rules = 0
-		w.result.Counts["upgrades to quiet leases"]++
+		w.result.Counts["upgrades"]++
 	}
 	host, err := engine.NewHost(engine.HostConfig{
 		Node: n.id, Log: log, Store: n.disk.store, Transport: &transport{n, n.boot}, Types: n.types(),

@@ -73,7 +73,7 @@ func TestHazard293_UnloadedFollowersAppend(t *testing.T) {
 		if seed%3 == 1 {
 			p.config.LeaseDrift = 100 * time.Millisecond
 		} else if seed%6 == 2 { // only two members may have tails, so these are folded all the time
-			p.config.UnloadAfter, p.memory = time.Hour, 1200
+			p.config.UnloadAfter, p.memory = time.Hour, 300
 		}
 		return p
 	})

@@ -50,6 +50,7 @@ type Plan struct {
 	tune           func(*consensus.Config)
 	upgrade        bool          // nodes get a program with newer rules when they restart
 	olderRulesFor  time.Duration // nodes that start before this time know only the rules of release 5
+	formerRules    uint8         // if not 0, the rules of the nodes that olderRulesFor and release5 choose
 
 	switchesLeases bool // an operator changes the leases and timeouts of groups
 
@@ -97,6 +98,7 @@ func (p *Plan) Limit(most Size) {
 	lower(&p.Size.Clients, most.Clients)
 	p.founders = min(p.founders, p.Size.Nodes)
 	p.zones = min(p.zones, p.Size.Nodes)
+	p.release5 = min(p.release5, p.Size.Nodes)
 }
 
 // Broken is an assumption of the code that does not hold: the checks must detect it.
@@ -180,6 +182,9 @@ func NewPlan(level Level, seed uint64, allowed Faults, broken Broken) Plan {
 	}
 	if (seed%7 == 2 || seed%7 == 5) && allowed&Sleep != 0 && broken == Sound {
 		p.mostlyQuiet()
+	}
+	if hasRecords(seed) && allowed&Sleep != 0 && broken == Sound {
+		p.mostlyRecords(allowed)
 	}
 	p.switchesLeases = seed > 1000 && seed%29 == 10 && p.Faults&Lease != 0 && broken == Sound // the first seeds stay as they are
 	return p

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
@@ -149,13 +150,18 @@ func TestAnotherApplierContinuesFromTheSnapshot(t *testing.T) {
 	a := newByHand(t, kept)
 	a.commit("a")
 	a.Snapshots.WantSnapshot(func(error) {})
-	if a.StopIdle() {
+	if stopsIdle(a) {
 		t.Fatal("it stops with work to do")
 	}
 	a.work()
-	if a.news.saved != 2 || !a.StopIdle() {
+	if a.news.saved != 2 || !stopsIdle(a) {
 		t.Fatalf("it does not stop after the snapshot at %d", a.news.saved)
 	}
 	a.expect("", ErrUnloaded)
 	newByHand(t, kept).expect("a", nil)
+}
+
+func stopsIdle(a *byHand) bool {
+	_, ok := a.StopIdle(time.Second)
+	return ok
 }

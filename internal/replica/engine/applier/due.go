@@ -46,27 +46,15 @@ func (a *Applier) UnusedAt() int64 {
 	if a.IsWatched() {
 		return a.Time() + after/4
 	}
-	return endsUnusedAt(a.Time(), after)
-}
-
-func endsUnusedAt(time, removeAfter int64) int64 { return time + removeAfter + removeAfter/4 }
-
-// DueOfMark is NextDue for a record, in a build with the given RemoveAfter. Another build may have made the mark. If
-// that had no RemoveAfter, the mark lacks the time of the group, and only a loaded member knows when it is due.
-func DueOfMark(d store.Due, removeAfter time.Duration) (due int64, known bool) {
-	if d.Timers > 0 || removeAfter == 0 {
-		return d.Timer, true
-	}
-	return rsm.Earliest(d.Timer, endsUnusedAt(d.Time, int64(removeAfter))), d.Time != 0
+	return durable.EndsUnusedAt(a.Time(), time.Duration(after))
 }
 
 // IsWatched reports whether any query is watched through this member.
 func (a *Applier) IsWatched() bool { return a.Queries.Watched().InUse() }
 
-// ServesProgram reports whether running effects, watchers or hooks need the member in memory.
+// ServesProgram reports whether watched queries are being computed, or hooks are running.
 func (a *Applier) ServesProgram() bool {
-	ld := &a.Leadership
-	return ld.Effects().Runs() != 0 || a.IsWatched() || len(ld.RunningHooks()) != 0
+	return !a.Queries.Watched().IsIdle() || len(a.Leadership.RunningHooks()) != 0
 }
 
 // UnloadAfter returns how long the member sleeps before it is unloaded, 0 for always.

@@ -165,10 +165,15 @@ func (ld *Leadership) ChangeEffects(ctx context.Context, c effects.Change) (int,
 	return ld.effects.Change(ctx, (*actor)(ld), c)
 }
 
+// EffectsWait reports whether the member leads, and none of its effects is tried within some time.
+func (ld *Leadership) EffectsWait(least time.Duration) bool {
+	return ld.effects.MaySuspend((*actor)(ld), least)
+}
+
 // Effects returns the pending effects.
 func (ld *Leadership) Effects() *effects.Table { return &ld.effects }
 
-// HasEffects reports whether effects are pending. It also counts messages and transactions: they too need a leader that is loaded.
+// HasEffects reports whether effects are pending. It also counts messages and transactions, which need a leader too.
 func (ld *Leadership) HasEffects() bool {
 	return ld.effects.Len() > 0 || ld.a.Ledger().Errands
 }

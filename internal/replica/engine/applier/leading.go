@@ -57,15 +57,16 @@ func (ld *Leadership) Lead(term uint64) {
 }
 
 // LeadOn is Lead for a member that has just been loaded and leads on, before its event loop has it. That saves a trip
-// to the apply worker. It does nothing if the leader has work to begin.
+// to the apply worker, and nobody sees a pause in the leadership.
 func (ld *Leadership) LeadOn(term uint64) {
-	if a := ld.a; a.hooks != nil || a.Sealed() != 0 || a.AwaitsRestore() || ld.HasEffects() {
+	if a := ld.a; a.hooks != nil || a.Sealed() != 0 || a.AwaitsRestore() {
 		return
 	}
 	ld.a.machineMu.Lock()
-	defer ld.a.machineMu.Unlock()
 	ld.leads.Store(term)
 	ld.begin(term)
+	ld.a.machineMu.Unlock()
+	ld.tellErrands()
 }
 
 // begin runs while machineMu is held.

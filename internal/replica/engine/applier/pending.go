@@ -98,6 +98,9 @@ func (qs *Queries) Pending(limit int) (p Pending, err error) {
 }
 
 func (qs *Queries) pending(limit int) (Pending, error) {
+	if qs.a.unloaded.Load() && qs.a.Leadership.HasEffects() {
+		return Pending{}, ErrUnloaded
+	}
 	if qs.a.unloaded.Load() {
 		return PendingOnDisk(int(qs.a.timerCount.Load()), qs.a.TimerTrouble()), nil
 	}

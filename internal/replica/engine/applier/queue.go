@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
@@ -295,25 +296,31 @@ func (a *Applier) answerAwaited() {
 }
 
 // StopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the
-// machine.
-func (a *Applier) StopIdle() bool {
+// machine, or if a leader's effects do not all wait for at least some time. Otherwise they wait for as long as it
+// returns, which is 0 if none runs here.
+func (a *Applier) StopIdle(least time.Duration) (effectsWait time.Duration, ok bool) {
 	if !a.machineMu.TryLock() {
-		return false
+		return 0, false
 	}
 	defer a.machineMu.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.scheduled || len(a.queue)+len(a.awaited)+len(a.Snapshots.wanted) > 0 || a.Snapshots.snapshotting.Load() {
-		return false
+		return 0, false
 	}
-	if a.state.CutIsVolatile() {
-		return false
+	if a.state.CutIsVolatile() || !a.Queries.Watched().IsIdle() {
+		return 0, false
+	}
+	if ld := &a.Leadership; ld.effects.Runs() > 0 {
+		if effectsWait, ok = ld.effects.Suspend((*actor)(ld), least); !ok {
+			return 0, false
+		}
 	}
 	a.unloaded.Store(true) // first, so that everybody learns why the machine is gone
 	a.stopped = true
 	a.state.Drop()
 	a.node.keyQueue.release(a)
-	return true
+	return effectsWait, true
 }
 
 // Abandon answers the callers that wait for later indexes or for snapshots, because the member has failed.

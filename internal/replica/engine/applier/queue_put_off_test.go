@@ -49,7 +49,7 @@ func TestEntriesThatWerePutOffAreApplied(t *testing.T) {
 			t.Fatal("the entries are not put off")
 		}
 		a.Shrink()
-		if a.StopIdle() {
+		if stopsIdle(a) {
 			t.Fatal("it stops with entries to apply")
 		}
 		if next(a); a.news.applied != a.last || a.Resume() != nil {

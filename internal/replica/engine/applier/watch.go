@@ -30,6 +30,22 @@ func (qs *Queries) Poll(query []byte, known watch.Known, left func() error, done
 	t.Poll(query, known, left, done)
 }
 
+// ReleaseWatched takes the watched queries from a member that was unloaded. It returns nil if there are none.
+func (qs *Queries) ReleaseWatched() *watch.Table {
+	t := atomics.Swap(&qs.watched, nil)
+	if !t.InUse() {
+		return nil
+	}
+	t.SetQuery(nil)
+	return t
+}
+
+// AdoptWatched gives them to the member that was loaded in its place, before that applies another entry.
+func (qs *Queries) AdoptWatched(t *watch.Table) {
+	t.SetQuery(qs.queryWatched)
+	atomics.Store(&qs.watched, t)
+}
+
 // queryWatched is the watch.Config.Query of a member. While a hook runs between two commands of an entry, the state has no index. The query is
 // computed again when the entry is applied.
 func (qs *Queries) queryWatched(ctx context.Context, query string, index uint64) (r watch.Result, err error) {

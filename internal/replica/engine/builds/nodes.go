@@ -15,7 +15,6 @@ type Nodes struct {
 	Own       *appversion.Build        // nil outside of a fleet
 	Published func() *appversion.Fleet // must not lock
 	Peers     *liveness.Peers
-	Wrapped   map[string]bool // the types that only wrap a definition, see program.Reveal
 }
 
 // Mixed returns the builds of the nodes, or nil if all have the types of this one. It takes no lock and allocates nothing.
@@ -39,13 +38,7 @@ func (n *Nodes) RunsOwnBuild(node ident.NodeID) bool {
 }
 
 // OwnType returns what this node publishes of a type, nil if that says nothing about its operations.
-//
-// Release 7 publishes a wrapped type as opaque, although it runs the same definition. A comparison would take such
-// nodes for builds that can read nothing, so the result is also nil until they are upgraded.
 func (n *Nodes) OwnType(name string) *appversion.Type {
-	if n.Wrapped[name] && n.Mixed().AnyOpaque(name) {
-		return nil
-	}
 	if n.Own != nil {
 		if t := n.Own.Type(name); t != nil && !t.Opaque {
 			return t

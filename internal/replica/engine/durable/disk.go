@@ -55,11 +55,25 @@ func (d *Disk) Note(err error) error {
 	return err
 }
 
-// Save writes a record.
-func (d *Disk) Save(r *Record) error {
+// Stored returns what the store keeps of a new member without a snapshot.
+func (s *Spec) Stored() (store.NewMember, error) {
+	record, err := (&Record{Spec: *s}).encode()
+	return store.NewMember{MemberRecord: store.MemberRecord{Key: s.Key(), Record: record}}, err
+}
+
+func (r *Record) encode() ([]byte, error) {
 	b, err := msgpack.Marshal(r)
 	if err != nil {
-		return fmt.Errorf("group %q: encode the member's record: %w", r.Name, err)
+		return nil, fmt.Errorf("group %q: encode the member's record: %w", r.Name, err)
+	}
+	return b, nil
+}
+
+// Save writes a record.
+func (d *Disk) Save(r *Record) error {
+	b, err := r.encode()
+	if err != nil {
+		return err
 	}
 	if err := d.Note(d.Store.PutMember(r.Key(), b)); err != nil {
 		return fmt.Errorf("group %q: record the member: %w", r.Name, err)

@@ -46,7 +46,7 @@ func (b *Batch) Release(moved Moved) {
 func (m *member) withoutLeader() *residency.Unloaded {
 	u, was := *m.was, m.was.Common
 	u.Common = &residency.Common{Type: was.Type, Member: was.Member, Term: was.Term, Unlogged: was.Unlogged && !m.logged, Changing: true}
-	u.Common.TimerTrouble = was.TimerTrouble
+	u.Common.TimerTrouble, u.Common.RemoveAfter = was.TimerTrouble, was.RemoveAfter
 	return &u
 }
 

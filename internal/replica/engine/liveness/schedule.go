@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 )
 
@@ -169,4 +170,9 @@ func (t *Turns) Take() bool {
 func (t *Turns) Later(now int64, interval time.Duration) int64 {
 	t.last = max(t.last, now) + int64(max(1, interval))
 	return t.last
+}
+
+// MayUnload reports whether a group's settings, with their defaults, let its followers be records.
+func MayUnload(c *group.Config) bool {
+	return c.SleepAfter >= 0 && c.UnloadAfter > 0 && c.ElectionTimeout >= NodeTimeout
 }

@@ -125,7 +125,7 @@ func (l *Loop) decide(m *residency.Message, outlook *Outlook) bool {
 		return false
 	}
 	if outlook.Kind == Idle { // the leader may have another build
-		due, known := l.Node.DueOfMark(c.Type, outlook.Mark)
+		due, known := durable.DueOfMark(outlook.Mark, c.RemoveAfter)
 		if !known {
 			return false
 		}
@@ -230,7 +230,7 @@ func (l *Loop) Synced(w *Write, durable bool) {
 // finish answers the message of a step that has taken effect.
 func (l *Loop) finish(g ident.GroupID, s *step) {
 	if s.awaits {
-		l.awaited = append(l.awaited, awaitedOutlook{g, s.Next.Last, l.Driver.Now() + int64(outlookTimeout)})
+		l.awaitOutlook(g, s.Next.Last)
 	}
 	if s.Next.Leader != 0 { // like a follower that falls asleep, it remembers who may lack entries
 		l.Node.NoteBehind(g, s.nodes.Among(l.Driver.Down()))
@@ -241,6 +241,27 @@ func (l *Loop) finish(g ident.GroupID, s *step) {
 	if s.Reply.Kind != 0 {
 		l.Driver.Send(s.from, g, &s.Reply)
 	}
+}
+
+// Greet lets the record of a new group's follower ask for its first entry. It is loaded if none comes.
+func (l *Loop) Greet(g ident.GroupID) {
+	v := l.Node.Members.View()
+	var d residency.Draft
+	if numbers, common := v.Unloaded(g); numbers != nil {
+		d.Numbers, d.Common = *numbers, *common
+	}
+	v.Close()
+	if !d.AwaitsFirstEntry() {
+		return
+	}
+	l.awaitOutlook(g, d.Index)
+	if record := d.Raft(); record.Leader != 0 {
+		l.Driver.Send(d.Common.LeaderNode, g, new(record.Greeting()))
+	}
+}
+
+func (l *Loop) awaitOutlook(g ident.GroupID, index uint64) {
+	l.awaited = append(l.awaited, awaitedOutlook{g, index, l.Driver.Now() + int64(outlookTimeout)})
 }
 
 // Tick loads the members that have waited too long for an outlook.

@@ -32,8 +32,6 @@ type Node struct {
 	Disk     *durable.Disk
 	RoughNow func() int64 // the time of the groups
 
-	// DueOfMark is applier.DueOfMark for a type.
-	DueOfMark func(typeName string, mark store.Due) (due int64, known bool)
 	// Identity returns whose state a record has.
 	Identity func(ident.GroupID, *residency.Unloaded) (program.Identity, error)
 	// NoteBehind is liveness.Behind.Set, and LeaderChanged reports that a record has another leader or none.

@@ -24,8 +24,8 @@ type agenda struct {
 const (
 	// agendaLead is how long before its due time a member is loaded. That leaves time for an election.
 	agendaLead = 2 * time.Second
-	// leastAbsence is how far away its due time must be for a member to be unloaded.
-	leastAbsence = agendaLead + time.Second
+	// LeastAbsence is how far away its due time must be for a member to be unloaded.
+	LeastAbsence = agendaLead + time.Second
 	// agendaRetry is the least time between two looks at a member, and between the campaigns of two members of a group.
 	agendaRetry = 500 * time.Millisecond
 	// MaxUnderWay is how many members a node loads, or lets campaign, at a time. So when very many timers are due, they fire at the pace of the fleet.
@@ -59,7 +59,7 @@ func (t *Table) Listing(listing bool, latest int64) {
 
 // MayLeaveUntil reports whether a due time is far enough away for a member to be unloaded. now is the time of the fleet.
 func (t *Table) MayLeaveUntil(due, now int64) bool {
-	return due > max(now, t.agenda.time.Load())+int64(leastAbsence)
+	return due > max(now, t.agenda.time.Load())+int64(LeastAbsence)
 }
 
 // Due moves the agenda to the time of the fleet. If loads is true, it returns members to load, for each of which the caller must call Kept.

@@ -56,7 +56,7 @@ func (t *Table) Await(g ident.GroupID, w Waiter, admit func(Found) error) (f Fou
 	t.loading[g] = append(t.loading[g], w)
 	t.waitingBytes += w.Bytes
 	if begin = f.Stage == OnDisk || f.Stage == Writing; begin {
-		delete(t.writing, g)
+		t.overtakeWrite(row, f.Stays)
 		row.become(Loading)
 	}
 	return f, begin, nil

@@ -140,6 +140,16 @@ func (t *Table) Synced(w *Write, durable bool) (waiting []Message, ok bool) {
 	return t.takeDelayed(w.group)[1:], durable // the first one has caused the write
 }
 
+// overtakeWrite lets a load take over from the write of a record, if there is one. It also updates u, the caller's copy.
+func (t *Table) overtakeWrite(row *unloadedRow, u *Unloaded) {
+	w := t.writing[row.group]
+	delete(t.writing, row.group)
+	if w != nil && u.Common.Unlogged && !w.next.Common.Unlogged {
+		t.unloaded.change(row, func(c *Common) { c.LogBegins = true })
+		u.Common = t.unloaded.commonOf(row)
+	}
+}
+
 // Follows reports whether the member of a group is a record that may take messages.
 func (v View) Follows(g ident.GroupID) bool {
 	row := v.t.unloaded.row(g)

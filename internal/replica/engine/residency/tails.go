@@ -16,10 +16,10 @@ const (
 	tailUnit = 512
 
 	// The index of the log needs about tailOverhead bytes for a tail, and entryOverhead more for each of its entries.
-	tailOverhead  = 200
-	entryOverhead = 48
+	tailOverhead  = 64
+	entryOverhead = 11
 	// mostTailBytes is the largest budget. It limits the log that a start must read.
-	mostTailBytes = 160 << 20
+	mostTailBytes = 80 << 20
 	// volumeShare is the inverse of the part of the volume that tails may fill.
 	volumeShare = 16
 )
@@ -50,6 +50,14 @@ func (b *Memory) TailBudget(volume int64) int64 {
 		budget = min(budget, volume/volumeShare/tailUnit*entryOverhead)
 	}
 	return budget
+}
+
+// SuspensionBudget returns how much memory the effects of unloaded leaders may use: what the tails leave.
+func (b *Memory) SuspensionBudget() int64 {
+	if b.Limit <= 0 {
+		return math.MaxInt64
+	}
+	return b.bound() * 3 / 8
 }
 
 // Tails returns how many records have a tail, and how much memory these need. It takes no lock.

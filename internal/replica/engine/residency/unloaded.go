@@ -5,6 +5,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
@@ -52,23 +53,28 @@ const (
 // Last returns the index of the last entry.
 func (n *Numbers) Last() uint64 { return n.Index + uint64(n.Open) }
 
+// AwaitsFirstEntry reports whether the record belongs to a new group, whose leader may never have begun.
+func (n *Numbers) AwaitsFirstEntry() bool { return n.Last() == 1 && n.Work == WorkUnknown }
+
 // Common is the part of an Unloaded that many others have too. It is in memory once.
 type Common struct {
-	Type       string
-	Member     ident.MemberID
-	Term       uint64
-	Vote       consensus.MemberID // in that term; known only if it Follows
-	LastTerm   uint64             // of the last entry; known only if it Follows
-	Promise    uint64             // see consensus.Core.PromiseTicks; known only if it Follows
-	Leader     consensus.MemberID // of the term, 0 if the group has to elect one
-	LeaderNode ident.NodeID
-	LeaderBoot uint64 // of the leader's process
-	Changing   bool   // its disk may be ahead of all this, see Table.Hold
-	Sealed     uint64
-	Leases     bool // the group uses leases; known only if the member was loaded before
-	LeaseOver  bool // see consensus.Rested
-	Unlogged   bool // the snapshot has everything. The log may still be there, because its deletion is not written yet
-	Follows    bool // as a follower, it may take messages without a load, see Table.Step
+	Type        string
+	RemoveAfter time.Duration // of the type in this build; known only if it Follows
+	Member      ident.MemberID
+	Term        uint64
+	Vote        consensus.MemberID // in that term; known only if it Follows
+	LastTerm    uint64             // of the last entry; known only if it Follows
+	Promise     uint64             // see consensus.Core.PromiseTicks; known only if it Follows
+	Leader      consensus.MemberID // of the term, 0 if the group has to elect one
+	LeaderNode  ident.NodeID
+	LeaderBoot  uint64 // of the leader's process
+	Changing    bool   // its disk may be ahead of all this, see Table.Hold
+	Sealed      uint64
+	Leases      bool // the group uses leases; known only if the member was loaded before
+	LeaseOver   bool // see consensus.Rested
+	Unlogged    bool // the snapshot has everything. The log may still be there, because its deletion is not written yet
+	LogBegins   bool // although it is Unlogged, a write that a load has overtaken begins its log
+	Follows     bool // as a follower, it may take messages without a load, see Table.Step
 	// TimerTrouble is nil unless timers are failing or have failed. Only such a member has a Common of its own.
 	TimerTrouble *timers.Trouble
 	// LeaderBeforeStart decides only who reports that trouble. LeaderBoot then belongs to it, see durable.TimerTrouble.

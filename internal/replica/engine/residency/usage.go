@@ -18,7 +18,6 @@ type Cause uint8
 // The causes. A member that has several counts for the last one.
 const (
 	Called   Cause = iota // it is in use, or is about to be unloaded
-	Watched               // queries are watched through it
 	Messages              // it has undelivered messages or open transactions
 	Effects               // it has pending effects, which include the batches of consumers
 	Outgrown              // its rows alone need more memory than the node has
@@ -26,7 +25,7 @@ const (
 )
 
 // Waits reports whether such a member can be unloaded once the program or another group has done something.
-func (c Cause) Waits() bool { return c == Watched || c == Messages || c == Effects }
+func (c Cause) Waits() bool { return c == Messages || c == Effects }
 
 // A Holder stands for the members of one type that are in memory for the same cause.
 type Holder struct {
@@ -111,34 +110,22 @@ func (b *Memory) HeapIsFullOfRows() bool { return b.RowsStayInHeap && b.critical
 // The node refuses work in steps, as the members that wait take more and more quarters beyond the bound. The steps are
 // apart, so that the work which one of them holds back does not cause the next one.
 const (
-	refuseWatchesAt = 2
-	refuseWorkAt    = 3
-	overrunAt       = 4
+	refuseWorkAt = 3
+	overrunAt    = 4
 )
-
-// RefusesWatches reports whether no further group of a type may be watched.
-func (b *Memory) RefusesWatches(typeName string) bool {
-	return b.refuses(refuseWatchesAt, typeName, Watched)
-}
 
 // RefusesWork reports whether no further group of a type may begin to wait for effects or messages.
 func (b *Memory) RefusesWork(typeName string) bool {
-	return b.refuses(refuseWorkAt, typeName, Effects, Messages)
+	return b.refuses(refuseWorkAt, typeName)
 }
 
-// IsOverrun reports whether the waiting groups of a type have kept growing despite these refusals.
-func (b *Memory) IsOverrun(typeName string) bool {
-	return b.refuses(overrunAt, typeName, Effects, Messages, Watched)
-}
-
-// RefusesPossibleWork is RefusesWork for what runs before anybody knows whether it starts an effect or sends a message.
-func (b *Memory) RefusesPossibleWork(typeName string) bool {
-	return b.refuses(overrunAt, typeName, Effects, Messages)
-}
+// IsOverrun reports whether the waiting groups of a type have kept growing despite that. The node then also refuses
+// what runs before anybody knows whether it starts an effect or sends a message.
+func (b *Memory) IsOverrun(typeName string) bool { return b.refuses(overrunAt, typeName) }
 
 // refuses reports whether the waiting members are some quarters beyond the bound, or endanger the process, and a type
-// is to blame. It is to blame if it takes an eighth of the bound for the given causes.
-func (b *Memory) refuses(quarters int64, typeName string, causes ...Cause) bool {
+// is to blame. It is to blame if it takes an eighth of the bound for such members.
+func (b *Memory) refuses(quarters int64, typeName string) bool {
 	u := b.usage()
 	if u.waiting == 0 {
 		return false
@@ -147,9 +134,5 @@ func (b *Memory) refuses(quarters int64, typeName string, causes ...Cause) bool 
 	if !endangers && !b.beyond(u.waiting, quarters) {
 		return false
 	}
-	own := int64(0)
-	for _, cause := range causes {
-		own += u.shares[Holder{typeName, cause}].Bytes
-	}
-	return own > b.bound()/8
+	return u.shares[Holder{typeName, Effects}].Bytes+u.shares[Holder{typeName, Messages}].Bytes > b.bound()/8
 }

@@ -36,7 +36,6 @@ func TestOnlyWhatTakesTheMemoryIsRefused(t *testing.T) {
 		},
 		"far too many effects":   {shares: []Share{share("user", Effects, 210, 0)}, want: []string{"work", "overrun"}},
 		"another type's effects": {shares: []Share{share("order", Effects, 500, 0), share("user", Effects, 10, 0)}},
-		"many watches":           {shares: []Share{share("user", Watched, 180, 0)}, want: []string{"watches"}},
 		"kept states":            {shares: []Share{share("user", Kept, 500, 1), share("user", Effects, 50, 0)}},
 		"kept rows":              {shares: []Share{share("user", Kept, 140, 130)}, want: []string{"rows"}},
 		"one large table":        {shares: []Share{share("user", Outgrown, 140, 130)}, want: []string{"rows"}},
@@ -50,10 +49,10 @@ func TestOnlyWhatTakesTheMemoryIsRefused(t *testing.T) {
 			b.FollowHeap(950*mib, 1000*mib)
 		}
 		var got []string
-		refusals := []bool{b.RefusesWatches("user"), b.RefusesWork("user"), b.IsOverrun("user"), b.RowsDoNotFit()}
+		refusals := []bool{b.RefusesWork("user"), b.IsOverrun("user"), b.RowsDoNotFit()}
 		for i, refused := range refusals {
 			if refused {
-				got = append(got, []string{"watches", "work", "overrun", "rows"}[i])
+				got = append(got, []string{"work", "overrun", "rows"}[i])
 			}
 		}
 		if !slices.Equal(got, c.want) {
@@ -72,7 +71,7 @@ func TestAFullHeapStopsRowsOnANodeWithoutADisk(t *testing.T) {
 }
 
 func TestACensusReplacesTheLastOneOfItsEventLoop(t *testing.T) {
-	small, large := share("user", Watched, 10, 0), share("user", Effects, 200, 0)
+	small, large := share("user", Called, 10, 0), share("user", Effects, 200, 0)
 	b := holding(small, large)
 	if got := b.Shares(); !slices.Equal(got, []Share{large, small}) {
 		t.Errorf("the shares are %v", got)

@@ -2,15 +2,13 @@ package resting
 
 import (
 	"bytes"
-	"fmt"
 	"time"
-
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -92,17 +90,20 @@ func hasWork(s *rsm.State) bool {
 	return s.Effects.Len() > 0 || inLedger || timersWait || timersFail
 }
 
-// Stored returns what the store keeps of a member that begins with this state.
-func (f *FirstState) Stored(spec *durable.Spec) (store.NewMember, error) {
-	record, err := msgpack.Marshal(&durable.Record{Spec: *spec})
-	if err != nil {
-		return store.NewMember{}, fmt.Errorf("group %q: encode the member's record: %w", spec.Name, err)
-	}
+// SeedOf returns the seed of one member of a restored group.
+func (n *Node) SeedOf(spec *durable.Spec, first *FirstState) *Seed {
+	seed := firstSeed(spec, first.Body)
+	seed.Snapshot.Idle, seed.Snapshot.Due = first.Idle, first.Due
+	due, known := durable.DueOfMark(first.Due, n.Types[spec.Type].removeAfter())
+	seed.Due, seed.Timers, seed.needsLoad = due, residency.CountTimers(int64(first.Due.Timers)), !first.Idle || !known
+	return seed
+}
+
+// firstSeed returns a seed with the first snapshot of a group.
+func firstSeed(spec *durable.Spec, body []byte) *Seed {
 	meta := spec.InitialMeta()
-	s := store.Snapshot{
+	return &Seed{Group: spec.Group, Body: body, Snapshot: store.Snapshot{
 		Index: meta.Index, Term: meta.Term, Config: meta.Config.AppendBinary(nil), ConfigIndex: meta.ConfigIndex,
-		VoteTerm: meta.Term, Idle: f.Idle, Due: f.Due, Size: int64(len(f.Body)),
-	}
-	stored := store.MemberRecord{Key: spec.Key(), Record: record, Snapshot: s}
-	return store.NewMember{MemberRecord: stored, Body: f.Body}, nil
+		Size: int64(len(body)),
+	}}
 }

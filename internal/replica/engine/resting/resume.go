@@ -14,10 +14,9 @@ import (
 
 // A Resumer keeps what most groups share with others.
 type Resumer struct {
-	node     *Node
-	declared map[string]group.Type
-	hooks    map[string]*group.Hooks
-	deaths   *crashloop.Folder
+	node   *Node
+	hooks  map[string]*group.Hooks
+	deaths *crashloop.Folder
 
 	configs map[string]knownConfig
 	leases  map[string]durable.Lease // by the encoded settings
@@ -28,11 +27,9 @@ type Resumer struct {
 }
 
 // NewResumer returns a Resumer for one start of the node. deaths may be nil.
-func (n *Node) NewResumer(
-	types map[string]group.Type, hooks map[string]*group.Hooks, deaths *crashloop.Folder,
-) *Resumer {
+func (n *Node) NewResumer(hooks map[string]*group.Hooks, deaths *crashloop.Folder) *Resumer {
 	return &Resumer{
-		node: n, declared: types, hooks: hooks, deaths: deaths,
+		node: n, hooks: hooks, deaths: deaths,
 		configs: make(map[string]knownConfig),
 		leases:  make(map[string]durable.Lease),
 	}
@@ -61,7 +58,8 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	if _, aside := w.deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {
 		return false
 	}
-	if w.declared[r.Type] == nil || w.hooks[r.Type] != nil {
+	typ := n.Types[r.Type]
+	if typ == nil || w.hooks[r.Type] != nil {
 		return false
 	}
 	logged, ok := wal.Recovered{}, hasLog
@@ -75,7 +73,7 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	if mark.Index == 0 {
 		return false
 	}
-	due, known := n.DueOfMark(r.Type, mark.Due)
+	due, known := durable.DueOfMark(mark.Due, typ.removeAfter())
 	if !known {
 		return false
 	}
@@ -95,7 +93,7 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		Timers: residency.CountTimers(int64(mark.Due.Timers)),
 	}
 	w.common = residency.Common{
-		Type: r.Type, Member: r.Member, Term: logged.State.Term,
+		Type: r.Type, RemoveAfter: typ.removeAfter(), Member: r.Member, Term: logged.State.Term,
 		Vote: consensus.MemberID(logged.State.Vote), Unlogged: !ok,
 	}
 	switch {
@@ -105,7 +103,7 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		w.common.LastTerm = s.Term
 	}
 	if w.common.LastTerm != 0 && mark.Trouble == nil {
-		w.common.Follows = n.mayFollow(r.Type, s, &config.Configuration, w.leaseOf(&r))
+		w.common.Follows = typ.mayFollow(s, &config.Configuration, w.leaseOf(&r))
 	}
 	if t := mark.Trouble; t != nil {
 		w.common.TimerTrouble, w.common.LeaderBeforeStart, w.common.LeaderBoot = &t.Timers, t.Leader, t.Boot

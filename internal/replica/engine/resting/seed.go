@@ -13,8 +13,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
-// A Seed is the small snapshot of an unloaded member, with which a new member of its group begins as an unloaded one. A snapshot has only what is
-// committed, so any member that has promised nothing may begin with it. The group's leader need not know.
+// A Seed is the small snapshot with which a new member begins as a record. It comes from another member in a move, from
+// a backup in a restore, or from the type of a new object. A snapshot has only what is committed, so any member that has
+// promised nothing may begin with it. The group's leader need not know.
 type Seed struct {
 	Group    ident.GroupID  `msgpack:"g"`
 	Snapshot store.Snapshot `msgpack:"s"`
@@ -23,6 +24,9 @@ type Seed struct {
 	Timers   uint16         `msgpack:"n,omitempty"`
 
 	TimerTrouble *timers.Trouble `msgpack:"f,omitempty"` // as in residency.Common
+
+	needsLoad bool // its record could not say when the group is due
+	follows   bool // the group is new, and its first leader is about to send an entry
 }
 
 // ReadSeed returns the seed of an unloaded member, or false if its snapshot cannot serve as one.
@@ -42,32 +46,43 @@ func (n *Node) ReadSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool) {
 	return seed, err == nil
 }
 
-// Plant stores the seed of a member that was just recorded for the first time, and lists the member as unloaded. If it returns false, the caller starts
-// the member from what its disk has.
-func (n *Node) Plant(spec *durable.Spec, seed *Seed) bool {
-	s := seed.Snapshot
+// Follows reports whether the seed is one of FollowerSeed.
+func (seed *Seed) Follows() bool { return seed.follows }
+
+// Stored returns what the store keeps of a member that begins with the seed.
+func (seed *Seed) Stored(spec *durable.Spec) (store.NewMember, error) {
+	m, err := spec.Stored()
+	m.Snapshot, m.Body = seed.Snapshot, seed.Body
+	m.Snapshot.VoteTerm, m.Snapshot.Vote = m.Snapshot.Term, 0 // a vote would be that of another member
+	return m, err
+}
+
+// List lists a member as a record, once the store has it with its seed. If it returns false, the caller starts the member
+// from what its disk has.
+func (n *Node) List(spec *durable.Spec, seed *Seed) bool {
+	s, typ := &seed.Snapshot, n.Types[spec.Type]
 	config, err := consensus.DecodeConfiguration(s.Config)
-	if err != nil || len(seed.Body) > held.SmallState {
+	if err != nil || seed.needsLoad {
 		return false
 	}
-	s.VoteTerm, s.Vote = s.Term, 0 // the vote is that of another member
-	w, err := n.Disk.CreateSmall(spec.Key(), seed.Body)
-	if err != nil {
-		return false
+	u := &residency.Unloaded{
+		Numbers: residency.Numbers{
+			Index: s.Index, ConfigIndex: s.ConfigIndex, Size: int64(len(seed.Body)),
+			Due: seed.Due, Timers: seed.Timers, Created: spec.Created,
+		},
+		Name: spec.Name, Nodes: residency.NodesOf(&config), Origin: residency.OriginOf(spec),
+		Common: &residency.Common{
+			Type: spec.Type, RemoveAfter: typ.removeAfter(), Member: spec.Member, Term: s.Term, LastTerm: s.Term,
+			Unlogged: true, TimerTrouble: seed.TimerTrouble,
+			Follows: seed.TimerTrouble == nil && typ.mayFollow(s, &config, firstLease(spec.Config)),
+		},
 	}
-	if n.Disk.Note(w.Commit(s)) != nil {
-		w.Abort()
-		return false
+	if seed.follows {
+		c, leader := u.Common, config.Voters[0]
+		u.Work, c.Leader, c.LeaderNode = residency.WorkUnknown, leader.ID, ident.NodeID(leader.Node)
+		c.LeaderBoot = n.Peers.Of(c.LeaderNode).Boot
 	}
 	n.Peers.Count(routes.Others(&config, n.ID), nil, n.Disk.Exec.Monotonic)
-	n.Add(spec.Group, &residency.Unloaded{
-		Numbers: residency.Numbers{Index: s.Index, ConfigIndex: s.ConfigIndex, Size: int64(len(seed.Body)), Due: seed.Due, Timers: seed.Timers, Created: spec.Created},
-		Name:    spec.Name, Nodes: residency.NodesOf(&config), Origin: residency.OriginOf(spec),
-		Common: &residency.Common{
-			Type: spec.Type, Member: spec.Member, Term: s.Term, LastTerm: s.Term, Unlogged: true,
-			TimerTrouble: seed.TimerTrouble,
-			Follows:      seed.TimerTrouble == nil && n.mayFollow(spec.Type, &s, &config, firstLease(spec.Config)),
-		},
-	})
+	n.Add(spec.Group, u)
 	return true
 }

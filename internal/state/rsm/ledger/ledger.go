@@ -92,6 +92,9 @@ type contents struct {
 // reach a Ledger would compile the B-tree again.
 func recordsOf(l *Ledger) *btree.BTreeG[record] { return l.records.(*btree.BTreeG[record]) }
 
+// noFreeList saves each tree its own.
+var noFreeList any = btree.NewFreeListG[record](0)
+
 // IsAnswer reports whether the records of a kind are Remembered answers.
 func IsAnswer(kind byte) bool { return kind == RecordKey || kind == RecordOutcome }
 
@@ -128,7 +131,7 @@ func (l *Ledger) Put(key string, value []byte) []byte {
 		old.value, l.lock = l.lock, value
 	case value != nil:
 		if l.records == nil {
-			l.records = btree.NewG(16, record.less)
+			l.records = btree.NewWithFreeListG(16, record.less, noFreeList.(*btree.FreeListG[record]))
 		}
 		old, _ = recordsOf(l).ReplaceOrInsert(recordOf(key, value))
 	case tally.count > 0:

@@ -33,17 +33,6 @@ func Reveal(t group.Type) (revealed group.Type, warning string) {
 	return typedef.Reveal(t, found).(group.Type), warning
 }
 
-// WrappedAmong returns the names of the types whose definitions only Reveal has found.
-func WrappedAmong(types []group.Type) map[string]bool {
-	names := make(map[string]bool)
-	for _, t := range types {
-		if revealed, ok := t.(interface{ WrapsDefinition() bool }); ok && revealed.WrapsDefinition() {
-			names[t.TypeName()] = true
-		}
-	}
-	return names
-}
-
 // tryNewMachine returns nil after a panic, which is left to the groups that need a machine.
 func tryNewMachine(t group.Type) group.Machine {
 	defer func() { _ = recover() }()

@@ -3,7 +3,6 @@ package calls_test
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"strings"
@@ -107,46 +106,6 @@ func TestAWrappedTypeKeepsItsHooksAndItsOwnCommands(t *testing.T) {
 		_, err = n.Command(ctx, "g", append([]byte("\x03v1:"), *last.Load()...))
 		noErrors(t, err)
 		gives(t, 3)(tick.Call(ctx, n, "g"))
-	})
-}
-
-// Release 7 does not find the definition of a wrapped type, and publishes nothing about it. Neither does this release
-// if the two have different names, so such a type stands in for the old nodes.
-func TestAWrappedTypeServesDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	type seat struct{ Number int }
-	type booking struct{ ID, Amount int }
-	define := func(name string) *group.Definition[seat] {
-		d := group.DefineObject(name, func() *seat { return new(seat) }).OnDemand(group.OnDemand{})
-		d.Renamed("Place", "Number")
-		group.GlobalStateIndex(d, "number", func(s seat) int { return s.Number }).Unique()
-		return d
-	}
-	takeOf := func(d *group.Definition[seat]) *group.Operation[seat, int, int] {
-		bookings := group.Table(d, "bookings", func(b booking) int { return b.ID })
-		bookings.Renamed("Cents", "Amount")
-		return group.CommandWithMeta(d, "take", func(m group.Meta, s *seat, number int) (int, error) {
-			s.Number = number
-			return number, bookings.In(m).Put(booking{1, 900})
-		})
-	}
-	d, hidden := define("seat"), define("hidden")
-	take, _ := takeOf(d), takeOf(hidden)
-	old := fleet.Config{Types: []group.Type{group.RawType("seat", hidden.NewMachine)}}
-	upgraded := wrappingType{d, openly}
-	fleettest.Synctest(t, func(t *testing.T) {
-		f := fleettest.StartWith(t, old, old, old)
-		f.Deploy(2, upgraded)
-		time.Sleep(time.Minute)
-		for i, onUpgraded := 1, 0; onUpgraded < 3; i++ { // chance decides which node leads an object
-			name := fmt.Sprint("seat/", i)
-			if _, err := take.Call(t.Context(), f.Node(2), name, i); err != nil || i == 200 {
-				t.Fatalf("%s: %v; the upgraded node leads %d objects", name, err, onUpgraded)
-			}
-			if f.Leader(name) == 2 {
-				onUpgraded++
-			}
-		}
 	})
 }
 

@@ -1,0 +1,45 @@
+package resting
+
+import (
+	"bytes"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
+)
+
+// A follower of a new object can begin as a record, whose snapshot has the state of a new group. It then waits for the
+// leader's first entry as it would for an outlook, so it is loaded if none comes.
+
+// FollowerSeed returns the seed of such a member, or nil if the member must begin in memory.
+func (n *Node) FollowerSeed(spec *durable.Spec, id program.Identity) (seed *Seed) {
+	defer func() {
+		if recover() != nil { // the loaded member reports the panic
+			seed = nil
+		}
+	}()
+	typ, leader := n.Types[spec.Type], spec.FirstLeader()
+	config, err := rsm.DecodeConfig(spec.Config)
+	if err != nil || !typ.isObject || leader == 0 || leader == consensus.MemberID(spec.Member) {
+		return nil
+	}
+	var s rsm.State
+	id.Type = typ.Type
+	s.Init(id, config, firstIndex, spec.Created)
+	if !liveness.MayUnload(s.Config) || durable.LeaseOf(config) != (durable.Lease{}) {
+		return nil
+	}
+	s.Begin()
+	body := bytes.NewBuffer(make([]byte, 0, 256))
+	s.WriteHead(body)
+	if s.WriteBody(body, int(feature.Outlooks.Since())) != nil || body.Len() > store.MaxFirstBody {
+		return nil
+	}
+	seed = firstSeed(spec, body.Bytes())
+	seed.follows = true
+	return seed
+}
