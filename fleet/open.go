@@ -245,7 +245,7 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 		OnChange:     n.memberChanged, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
 		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, Indexes: n.indexes, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.bootstrap.Guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, OnDirect: n.courier.Direct, Rows: n.rowOptions(parts),
-		IsUndeliverable: n.courier.IsUndeliverable,
+		SenderMayUnload: n.courier.MayUnload,
 		OnRenewHold:     n.courier.RenewHold, Fleet: n.catalog, NameOf: n.catalog.NameOf,
 		Retired: n.retired, OnOtherRetired: func(node NodeID) { n.control.Retirements.FetchFrom(node) },
 		PassReceipts: func(leader NodeID, g GroupID, ids []group.CommandID) { n.router.SendReceipts(leader, g, ids) },

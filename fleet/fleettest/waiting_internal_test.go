@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // waitingUsers is about twice as many objects as each of three nodes could lead in memory.
@@ -27,6 +28,8 @@ type shop struct {
 }
 
 func inShop(t *testing.T, test func(*shop)) {
+	integration.Only(t)
+	t.Parallel()
 	Synctest(t, func(t *testing.T) {
 		s := &shop{t: t, ledgers: group.DefineObject("ledger", func() *int { return new(int) })}
 		count := func(n *int) (int, error) { *n++; return *n, nil }
@@ -182,5 +185,44 @@ func TestLeadersAreUnloadedWhileTheyAreWatched(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		s.callAll(s.add)
 		expectSeen(3)
+	})
+}
+
+func TestAWatchThatWasRenewedOnARecordOutlastsItsObject(t *testing.T) {
+	t.Parallel()
+	Synctest(t, func(t *testing.T) {
+		d := group.DefineObject("room", func() *int { return new(int) }).OnDemand(group.OnDemand{})
+		set := group.CommandWithMeta(d, "set", func(m group.Meta, n *int, to int) (int, error) {
+			if *n = to; to == 2 {
+				group.End(m)
+			}
+			return to, nil
+		})
+		get := group.Query0(d, "get", func(n *int) (int, error) { return *n, nil })
+		f := Start(t, 3, d)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var seen atomic.Int64
+		go func() {
+			for n, err := range get.Watch(ctx, f.Node(1), "room") {
+				if err != nil && ctx.Err() == nil {
+					t.Errorf("the watch has ended: %v", err)
+				}
+				seen.Store(int64(n))
+			}
+		}()
+		for n := 1; n <= 3; n++ {
+			_, err := set.Call(ctx, f.Node(1), "room", n)
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(3 * time.Minute)
+			if c := f.memberCounts(); n == 1 && c.Unloaded != 3 {
+				t.Fatalf("the watched object is not unloaded: %+v", c)
+			}
+		}
+		if seen.Load() != 3 {
+			t.Errorf("the watcher has seen %d, want 3", seen.Load())
+		}
 	})
 }

@@ -61,7 +61,7 @@ type beginnings struct {
 	mu      sync.Mutex
 	waiting []*beginning
 	running int  // goroutines of beginQueued
-	large   bool // the last batch that was taken is
+	large   bool // the last batch had at least largeBatch names
 }
 
 type beginning struct {

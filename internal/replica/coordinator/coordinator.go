@@ -134,6 +134,9 @@ func (c *Courier) goesOn(a *agent, needed bool, due int64) bool {
 		a.again = false
 		return true
 	}
+	if a.undeliverable.Load() {
+		due = max(due, c.Exec.Monotonic()+int64(len(c.agents))*int64(pausePerAgent))
+	}
 	if a.looking, a.due = false, due; a.soon { // the look may have missed a change
 		c.lookSoonLocked(a)
 	} else if !needed && a.directs == 0 {
@@ -231,13 +234,13 @@ func (c *Courier) closeStreams(ctx context.Context) {
 // skipsRound reports whether closeStreams would only load the group in vain.
 func (a *agent) skipsRound() bool { return a.undeliverable.Load() && !a.hasClosings.Load() }
 
-// IsUndeliverable reports whether a group has a message that has kept failing. Its leader may then be unloaded, since
-// Read loads it for each attempt. It does not wait.
-func (c *Courier) IsUndeliverable(g ident.GroupID) bool {
+// MayUnload reports whether a group has a message that has kept failing, and all agents fit into a budget of bytes. Its
+// leader may then be unloaded, since Read loads it for each attempt. It does not wait.
+func (c *Courier) MayUnload(g ident.GroupID, budget int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	a := c.agents[g]
-	return a != nil && a.undeliverable.Load()
+	return a != nil && a.undeliverable.Load() && int64(len(c.agents))*agentBytes <= budget
 }
 
 // Messages returns how many messages some of the groups had when the courier last looked at them.

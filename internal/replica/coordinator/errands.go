@@ -38,6 +38,11 @@ const (
 	longestPause = 5 * time.Second
 	// undeliverableAfter is how long a delivery fails before its sender may be unloaded between the attempts.
 	undeliverableAfter = 3 * time.Second
+	// Each such attempt may load its sender. So it waits at least pausePerAgent for each group with errands, which limits
+	// them to 500 per second.
+	pausePerAgent = 2 * time.Millisecond
+	// agentBytes is about the memory of an agent with a failing errand.
+	agentBytes = 800
 )
 
 // errandKey names an errand by a stream or transaction, and by the other group. That is empty for the lock of the group itself.
@@ -74,7 +79,7 @@ type agent struct {
 	wasUrgent atomic.Bool // at the last look. The entry that ends that can have a decision
 
 	// As of the last look, so that the group need not be loaded for them.
-	undeliverable, hasClosings atomic.Bool
+	undeliverable, hasClosings atomic.Bool // undeliverable is false while the group has part in a transaction
 	messages                   atomic.Int64
 
 	mu             sync.Mutex
@@ -99,9 +104,12 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 	a.next = a.now + int64(closePause)
 	settles := a.settleAt != 0 && a.settleAt <= a.now && !a.settling
 	var known []protocol.ID
+	transacts := s.Ledger.Holder() != protocol.ID{}
 	for id := range transaction.Decisions(&s.Ledger) {
 		if a.lookAtDecision(s, id) {
 			known = append(known, id)
+		} else {
+			transacts = true
 		}
 	}
 	a.lookAtLock(s, known[:min(len(known), mostChores)])
@@ -140,7 +148,7 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 			chores = append(chores, d.Chores(pair)...)
 		}
 	}
-	a.undeliverable.Store(undeliverable)
+	a.undeliverable.Store(undeliverable && !transacts)
 	a.hasClosings.Store(s.Ledger.Count(ledger.RecordClosing) > 0)
 	a.messages.Store(int64(s.Ledger.Counts().Messages))
 	slices.SortStableFunc(retries, func(x, y retry) int { return cmp.Compare(x.retryAt, y.retryAt) }) // so that each gets its turn

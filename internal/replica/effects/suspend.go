@@ -2,6 +2,7 @@ package effects
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -196,5 +197,24 @@ func (r *Runner) callUnloaded(a *action) {
 	r.mu.Unlock()
 	for _, g := range called {
 		r.config.Load(g)
+	}
+}
+
+// CallUnloaded loads a member for each action whose slots are free although unloaded members wait for them. That
+// happens when those that were called make no attempt, such as after an election. Call it regularly.
+func (r *Runner) CallUnloaded() {
+	if r.suspendedBytes.Load() == 0 {
+		return
+	}
+	r.mu.Lock()
+	var idle []*action
+	for _, name := range slices.SortedFunc(maps.Keys(r.actions), Action.compare) {
+		if a := r.actions[name]; a.queued.Load() == 0 {
+			idle = append(idle, a)
+		}
+	}
+	r.mu.Unlock()
+	for _, a := range idle {
+		r.callUnloaded(a)
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
-	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
 // A Spec with its Peers describes a member for Start.
@@ -31,12 +30,8 @@ func (h *Lifecycle) Resume() error {
 	if err := h.disk.Rows.Resume(); err != nil {
 		return err
 	}
-	logs := h.wal.Members()
-	orphans := make(map[wal.Member]bool, len(logs))
-	for _, k := range logs {
-		orphans[k] = k.Group != 0 // group 0 is the node's own
-	}
-	records, err := h.leaveOnDisk(orphans)
+	logs := newLogList(h.wal.Members())
+	records, err := h.leaveOnDisk(logs)
 	if err != nil {
 		return err
 	}
@@ -48,7 +43,7 @@ func (h *Lifecycle) Resume() error {
 	for _, d := range h.directory.Deaths() {
 		h.log.Error("a call of the program has killed an earlier process of this node", "group", d.Name, "call", d.Call.String(), "cause", d.Cause, "set_aside", d.Aside, "stack", d.Stack)
 	}
-	h.orphans = slices.DeleteFunc(logs, func(k wal.Member) bool { return !orphans[k] })
+	h.orphans = logs.orphans()
 	if h.Trust() == damage.TrustNone {
 		return nil // their records may be written again
 	}

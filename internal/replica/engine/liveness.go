@@ -139,6 +139,7 @@ func (h *Host) SendHeartbeats() {
 	h.loader.wakeBehind()
 	h.loader.openRestored()
 	h.loader.keepAppointments()
+	h.Effects.CallUnloaded()
 	h.memory.NoteShortage()
 	h.loader.records.Sweep()
 	if !h.config.Manual {

@@ -80,7 +80,8 @@ func (h *loader) delaysAppointment(u *residency.Unloaded) bool {
 	if u.Work == residency.HasTransaction || u.Work == residency.WorkUnknown {
 		return false
 	}
-	return h.memory.IsOverrun(u.Common.Type) || (h.memory.IsFullOfCalled() && u.Due > h.clock.Now().UnixNano())
+	overrun := h.memory.IsOverrun(u.Common.Type) && !leadsWithWork(u) // its retry may end its wait
+	return overrun || (h.memory.IsFullOfCalled() && u.Due > h.clock.Now().UnixNano())
 }
 
 // checkMachineCommand returns an error if a command of a state machine might keep one group too many in memory. Unlike

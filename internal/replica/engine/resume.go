@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -11,18 +13,47 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
+// A logList has the members that a start finds in the log. The records come in the same order, which makes a search
+// cheaper than a map.
+type logList struct {
+	sorted  []wal.Member
+	claimed []bool
+}
+
+func newLogList(sorted []wal.Member) logList { return logList{sorted, make([]bool, len(sorted))} }
+
+// claim notes that a member has a record, and reports whether it has a log.
+func (l logList) claim(m wal.Member) bool {
+	i, found := slices.BinarySearchFunc(l.sorted, m, func(a, b wal.Member) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.ID, b.ID))
+	})
+	if found {
+		l.claimed[i] = true
+	}
+	return found
+}
+
+// orphans returns the members without a record.
+func (l logList) orphans() (members []wal.Member) {
+	for i, m := range l.sorted {
+		if !l.claimed[i] && m.Group != 0 { // group 0 is the node's own
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
 // leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others. There may be a million of
 // them, and the node answers nobody before that. So it allocates little: fresh memory costs a new process more than the work. The catalog's record usually
-// comes first. Its member starts at once, so that its state is read meanwhile. It removes from logs those that have a record.
-func (h *Lifecycle) leaveOnDisk(logs map[wal.Member]bool) (others []store.MemberRecord, err error) {
+// comes first. Its member starts at once, so that its state is read meanwhile. It claims the logs that have a record.
+func (h *Lifecycle) leaveOnDisk(logs logList) (others []store.MemberRecord, err error) {
 	var newest ident.GroupID
 	w := h.resting.NewResumer(h.hooks, h.config.Deaths)
 	h.members.Listing(true, 0)
 	for page, err := range h.store.MemberPages() {
 		for i := 0; i < len(page) && err == nil; i++ {
 			r := &page[i]
-			hasLog := logs[durable.LogKey(r.Key)]
-			delete(logs, durable.LogKey(r.Key))
+			hasLog := logs.claim(durable.LogKey(r.Key))
 			if !r.Key.Group.IsCatalog() {
 				newest = max(newest, r.Key.Group)
 			}

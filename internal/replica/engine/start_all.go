@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
@@ -42,8 +43,14 @@ func (h *Lifecycle) StartAll(specs []Spec, seeds map[ident.GroupID]*resting.Seed
 		}
 		all = append(all, a)
 	}
-	if h.storeAll(all) != nil { // such as when one of them has a record already
-		return specs, nil
+	if h.storeAll(all) != nil { // such as when one of them has a record already, which must not cost the others their seeds
+		all = slices.DeleteFunc(all, func(a arrival) bool {
+			failed := h.storeAll([]arrival{a}) != nil
+			if failed {
+				left = append(left, *a.spec)
+			}
+			return failed
+		})
 	}
 	return left, h.beginAll(all)
 }

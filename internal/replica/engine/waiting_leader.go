@@ -16,7 +16,7 @@ import (
 // slot, and the courier for each attempt to deliver.
 
 // courierTimeout is when a leader with undelivered messages is loaded if the courier has not asked for it.
-const courierTimeout = time.Minute
+const courierTimeout = 10 * time.Minute
 
 // onlyWaits reports whether the member is a leader whose effects and messages let it leave.
 func (m *member) onlyWaits() bool {
@@ -24,11 +24,11 @@ func (m *member) onlyWaits() bool {
 	if ld.Leading() == 0 || m.outlook().Kind != records.Busy {
 		return false
 	}
-	if m.applier.Ledger().Errands && (h.config.IsUndeliverable == nil || !h.config.IsUndeliverable(m.spec.Group)) {
+	room := h.memory.SuspensionBudget() - h.Effects.SuspendedBytes()
+	if m.applier.Ledger().Errands && (h.config.SenderMayUnload == nil || !h.config.SenderMayUnload(m.spec.Group, room)) {
 		return false
 	}
-	hasRoom := ld.Effects().Len() == 0 || h.Effects.SuspendedBytes() <= h.memory.SuspensionBudget()
-	return hasRoom && ld.EffectsWait(residency.LeastAbsence)
+	return (ld.Effects().Len() == 0 || room >= 0) && ld.EffectsWait(residency.LeastAbsence)
 }
 
 // dueWithWork returns when the record of a member with effects or messages is due. effectsWait is from StopIdle.

@@ -44,7 +44,8 @@ func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, left fun
 	}
 	load := func() { h.loader.afterLoad(g, len(query)+logentry.ItemOverhead, err, again, refuse) }
 	if l := h.loopOf(g); !errors.Is(err, applier.ErrUnloaded) || !l.call(func() {
-		if t := l.watches.tableOf(l.host, g); t == nil || !t.Renew(query, known, left, done) {
+		t := l.watches.tableOf(l.host, g)
+		if t == nil || !t.Renew(query, known, left, h.acrossLives(g, query, known, left, done)) {
 			load()
 		}
 	}) {
@@ -65,11 +66,19 @@ func (m *member) startPoll(query []byte, known watch.Known, left func() error, d
 		return
 	}
 	m.upkeep.noteUse(m)
-	m.applier.Queries.Poll(query, known, left, func(a watch.Answer, err error) {
+	m.applier.Queries.Poll(query, known, left, m.host.Calls.acrossLives(m.spec.Group, query, known, left, done))
+}
+
+// acrossLives wraps done so that a poll is repeated if its object ends. The poll may outlast the loaded member, so the
+// result must not refer to that.
+func (h *Calls) acrossLives(
+	g ident.GroupID, query []byte, known watch.Known, left func() error, done func(watch.Answer, error),
+) func(watch.Answer, error) {
+	return func(a watch.Answer, err error) {
 		if err != applier.ErrLifeEnded {
 			done(a, err)
-		} else if !m.loop.call(func() { m.host.Calls.Watch(m.spec.Group, query, known, left, done) }) {
+		} else if !h.loopOf(g).call(func() { h.Watch(g, query, known, left, done) }) {
 			done(a, ErrStopped)
 		}
-	})
+	}
 }

@@ -106,7 +106,8 @@ type watchedQuery struct {
 
 // makeRoom counts a query with an answer. After an error, the query must be forgotten.
 func (t *Table) makeRoom(w *watchedQuery, answer []byte) error {
-	size := int64(len(w.query) + len(answer))
+	const overhead = 512 // with its share of the table, which may outlast its member
+	size := int64(overhead + len(w.query) + len(answer))
 	if w.memory.Held() == size {
 		return nil
 	}

@@ -10,8 +10,8 @@ import (
 // MaxBatchBytes is the largest encoded size of a batch.
 const MaxBatchBytes = 512 << 20
 
-// keptRecords is how many records a batch keeps memory for.
-const keptRecords = 16 << 10
+// A batch keeps memory for up to keptRecords records, and a log's free batches for up to usualRecords.
+const keptRecords, usualRecords = 16 << 10, 512
 
 // Batch collects records that become durable together. It is filled by one goroutine,
 // encodes records immediately, and belongs to the log after a successful Submit.
@@ -109,6 +109,10 @@ func (b *Batch) Discard() {
 	l := b.log
 	b.log, b.done, b.err, b.outcome = nil, nil, nil, nil
 	b.sum, b.entries, b.copies, b.at = 0, false, false, 0
+	if cap(b.records) > usualRecords { // the garbage collector frees it once it is no longer needed
+		batches.Put(b)
+		return
+	}
 	select {
 	case l.spareBatches <- b:
 	default:

@@ -176,13 +176,7 @@ func (l *Log) Members() []Member {
 }
 
 // Load returns the durable state of a member, or false if the log does not have the member.
-func (l *Log) Load(m Member) (Recovered, bool) {
-	ml := l.members.use(m)
-	defer l.members.unuse(ml)
-	ml.mu.Lock()
-	defer ml.mu.Unlock()
-	return Recovered{State: ml.state, Base: ml.base, BaseTerm: ml.baseTerm, Last: ml.last}, ml.exists
-}
+func (l *Log) Load(m Member) (Recovered, bool) { return l.members.recovered(m) }
 
 // Submit queues a batch for the writer and returns at once. done is called with nil when the
 // batch and all before it are durable, or with an error if the batch was not written. It may

@@ -33,6 +33,12 @@ func (p *packedLogs) at(place packedPlace) []byte {
 	return b[lengthBytes:][:binary.LittleEndian.Uint16(b)]
 }
 
+// reserve makes room for about so many short indexes in an empty packedLogs.
+func (p *packedLogs) reserve(count int) {
+	const usualBytes = 48
+	p.places, p.buffer = make(map[Member]packedPlace, count), make([]byte, 0, count*usualBytes)
+}
+
 // put adds the index of a member that has none here.
 func (p *packedLogs) put(ml *memberLog) {
 	if p.places == nil {

@@ -70,7 +70,7 @@ func (l *Log) recover() error {
 	if r.torn {
 		l.logger.Info("cut a torn write at the end of the log; it was never reported durable", "segment", l.path(segmentName(l.active.number)), "offset", l.active.end)
 	}
-	l.members.endRecovery(slices.Clone(l.segments))
+	l.members.endRecovery(&r.found, slices.Clone(l.segments))
 	return l.adoptFree(numbers[:first])
 }
 
@@ -101,7 +101,7 @@ func (l *Log) begin(numbers []uint64) error {
 		return err
 	}
 	l.segments, l.active = []*segment{s}, s
-	l.members.endRecovery([]*segment{s})
+	l.members.endRecovery(new(foundLogs), []*segment{s})
 	l.round, l.nextNumber = 1, 2
 	if err := l.options.Checkpoints.SaveCheckpoint(checkpoint{id: l.id, first: 1}.append(nil)); err != nil {
 		return fmt.Errorf("wal: save checkpoint of %s: %w", l.dir, err)
@@ -212,7 +212,7 @@ type recovery struct {
 	window    []byte
 	record    record // the current one; a field, so that it is not allocated each time
 	queued    queued
-	recent    [1024]*memberLog
+	found     foundLogs
 }
 
 func (r *recovery) run(cp checkpoint, numbers []uint64) error {
@@ -268,28 +268,15 @@ func (r *recovery) run(cp checkpoint, numbers []uint64) error {
 		r.round = max(r.round, r.sound)
 	}
 	var broken *memberLog
-	for i := range r.members.shards {
-		r.members.shards[i].eachUnpacked(func(ml *memberLog) {
-			if ml.gap() != 0 && (broken == nil || ml.member.compare(broken.member) < 0) {
-				broken = ml
-			}
-		})
+	for ml := range r.found.existing() {
+		if ml.gap() != 0 && (broken == nil || ml.member.compare(broken.member) < 0) {
+			broken = ml
+		}
 	}
 	if ml := broken; ml != nil {
 		return corrupt(r.dir, 0, -1, "group %016x member %d: entry %d is missing (base %d, last %d)", ml.member.Group, ml.member.ID, ml.gap(), ml.base, ml.last)
 	}
 	return nil
-}
-
-// find returns the index of a member. It first looks into a small cache, because records of
-// the same members are frequent.
-func (r *recovery) find(m Member) *memberLog {
-	slot := &r.recent[(m.Group*31+m.ID)%uint64(len(r.recent))]
-	if *slot == nil || (*slot).member != m {
-		*slot = r.members.use(m)
-		(*slot).uses.Store(0)
-	}
-	return *slot
 }
 
 // segment applies the records of one segment.
@@ -317,7 +304,7 @@ func (r *recovery) segment(s *scanner, seg *segment) error {
 				}
 			}
 			if rec.kind != kindVoid {
-				ml := r.find(rec.member)
+				ml := r.found.find(rec.member)
 				r.queued = queued{kind: rec.kind, hasState: rec.hasState, count: rec.count, first: rec.first, base: rec.base, baseTerm: rec.baseTerm, state: rec.state}
 				r.members.apply(ml, &r.queued, place{segment: seg, off: uint32(at), size: uint32(size)})
 			}

@@ -15,7 +15,7 @@ type table struct {
 	shards [64]shard
 	count  atomic.Int64  // of the members that exist
 	turn   atomic.Uint32 // see sample
-	// segments has all that an extent can refer to, by ascending number. It is nil during recovery, which packs nothing.
+	// segments has all that an extent can refer to, by ascending number.
 	segments atomics.Pointer[[]*segment]
 	// packsAlways lets simulations, which have few members, reach that code.
 	packsAlways bool
@@ -27,6 +27,7 @@ type shard struct {
 	packed   packedLogs
 	packAt   int          // the size of unpacked at which makeRoom is due
 	spare    []*memberLog // to be used again
+	peeked   memberLog    // for recovered
 }
 
 // packEvery is how many indexes a shard unpacks at least before it makes room again.
@@ -136,19 +137,41 @@ func (s *shard) putAway(ml *memberLog) {
 // the list.
 func (t *table) setSegments(all []*segment) { atomics.Store(&t.segments, &all) }
 
-// endRecovery packs what recovery has found, and tells the writer of the rest.
-func (t *table) endRecovery(segments []*segment) {
+// endRecovery takes the indexes that recovery has found, and packs the short ones.
+func (t *table) endRecovery(found *foundLogs, segments []*segment) {
 	t.setSegments(segments)
 	for i := range t.shards {
-		s := &t.shards[i]
-		found := s.unpacked
-		s.unpacked = make(map[Member]*memberLog) // a map never gets smaller
-		for m, ml := range found {
-			ml.resumeWriting()
-			s.unpacked[m] = ml
-			s.putAway(ml)
-		}
+		t.shards[i].packed.reserve(t.len() / len(t.shards))
 	}
+	for ml := range found.existing() {
+		s := t.shard(ml.member)
+		if len(ml.extents) <= maxPackedExtents {
+			s.packed.put(ml)
+			continue
+		}
+		copied := s.newLog(ml.member) // the original would keep its whole array in memory
+		copied.unpack(ml.pack(nil), segments)
+		s.unpacked[ml.member] = copied
+	}
+}
+
+// recovered returns the durable state of a member. Unlike use, it leaves a packed index packed.
+func (t *table) recovered(m Member) (Recovered, bool) {
+	s := t.shard(m)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ml := s.unpacked[m]
+	if ml == nil {
+		place, found := s.packed.places[m]
+		if !found {
+			return Recovered{}, false
+		}
+		ml = &s.peeked
+		ml.unpack(s.packed.at(place), *atomics.Load(&t.segments))
+	}
+	ml.mu.Lock()
+	defer ml.mu.Unlock()
+	return Recovered{State: ml.state, Base: ml.base, BaseTerm: ml.baseTerm, Last: ml.last}, ml.exists
 }
 
 // resumeWriting makes the writer's view of a member equal to what is durable.

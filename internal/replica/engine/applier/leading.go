@@ -138,7 +138,7 @@ func (ld *Leadership) Succeed(former *Applier) {
 // Leading returns the term that was passed to Lead.
 func (ld *Leadership) Leading() uint64 { return ld.leads.Load() }
 
-// tellErrands runs on the apply worker, after entries or the beginning of a leadership. The machine's lock is free then.
+// tellErrands runs after entries, a load, or the beginning of a leadership. The machine's lock is free then.
 func (ld *Leadership) tellErrands() {
 	if ld.a.leading && ld.a.Ledger().Errands && ld.a.node.OnErrands != nil {
 		ld.a.node.OnErrands(ld.a.spec.Group, ld.a.spec.Name, ld.a.spec.Type, ld.a.Ledger().Urgent)

@@ -41,14 +41,23 @@ type Type struct {
 func TypesOf(declared []group.Type) map[string]*Type {
 	types := make(map[string]*Type)
 	for _, t := range declared {
-		removeAfter := sync.OnceValue(func() time.Duration { return program.RemoveAfter(t.NewMachine()) })
-		own := &Type{Type: t, removeAfter: removeAfter}
+		own := &Type{Type: t, removeAfter: sync.OnceValue(func() time.Duration { return removeAfterOf(t) })}
 		if d := typedef.Of(t); d != nil {
 			own.isObject, _ = d.Object()
 		}
 		types[t.TypeName()] = own
 	}
 	return types
+}
+
+// removeAfterOf returns the shortest time if the program panics. Its records are then loaded, and report the panic.
+func removeAfterOf(t group.Type) (d time.Duration) {
+	defer func() {
+		if recover() != nil {
+			d = time.Nanosecond
+		}
+	}()
+	return program.RemoveAfter(t.NewMachine())
 }
 
 // mayFollow reports whether the record of a member that was not loaded yet may take messages. Only a core knows what a
