@@ -19,7 +19,11 @@ func TestAFailedMemberOfTheCatalogIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	closeAtEnd(t, n)
-	if err := n.host.Lifecycle.Start(engine.Spec{Group: n.catalog.Group(), Member: 1, Name: catalog.GroupName, Type: catalog.TypeName, Config: []byte("of another version")}); err != nil {
+	spec := engine.Spec{
+		Group: n.catalog.Group(), Member: 1, Name: catalog.GroupName, Type: catalog.TypeName,
+		Config: []byte("of another version"),
+	}
+	if err := n.host.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	for info, _ := n.host.Directory.Info(n.catalog.Group()); info.Failed == nil; info, _ = n.host.Directory.Info(n.catalog.Group()) {

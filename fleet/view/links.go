@@ -9,7 +9,8 @@ const (
 	LinkBroken     = "broken"     // no heartbeats get through in one or both directions, although other nodes reach both ends
 )
 
-// ZoneLink sums up the links between the nodes of two zones, or within one zone. Nodes measure their links with heartbeats.
+// ZoneLink sums up the links between the nodes of two zones, or within one zone. Nodes measure their links with
+// heartbeats.
 type ZoneLink struct {
 	From string `json:"from"` // the zone whose name sorts first
 	To   string `json:"to"`

@@ -109,7 +109,11 @@ func TestHazard65_ARecoveryGoesOnOnlyWithoutRivals(t *testing.T) {
 				if id == 0 {
 					continue
 				}
-				err := host.Lifecycle.Start(engine.Spec{Group: id, Member: 1, Name: catalog.GroupName, Type: catalog.TypeName, Config: rsm.EncodeConfig(catalog.GroupConfig), InitialVoters: []engine.Peer{{Member: 1, Node: 1}}})
+				err := host.Lifecycle.Start(engine.Spec{
+					Group: id, Member: 1, Name: catalog.GroupName, Type: catalog.TypeName,
+					Config:        rsm.EncodeConfig(catalog.GroupConfig),
+					InitialVoters: []engine.Peer{{Member: 1, Node: 1}},
+				})
 				if err != nil {
 					t.Fatal(err)
 				}

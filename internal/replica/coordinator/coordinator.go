@@ -37,7 +37,8 @@ type Courier struct {
 	Exec   *scheduler.Scope
 	Poster Poster
 	Now    func() time.Time // the fleet's time
-	// Read calls a function with the state of a group, and may wait for its load. Its error is NotLeading if the group has no errands here.
+	// Read calls a function with the state of a group, and may wait for its load. Its error is NotLeading if the group
+	// has no errands here.
 	Read       func(ident.GroupID, func(*rsm.State)) error
 	NotLeading error
 	// ReportLife tells the catalog the life of a group, see ledger.Ledger.Life and rsm.State.KeepsOnlyRejections.

@@ -20,7 +20,8 @@ const (
 	maxSuspended = 16
 	// suspendedOverhead is about the memory of a suspended group, and of each of its runs, beside their texts.
 	suspendedOverhead = 200
-	// longestSuspension is when a member is loaded at the latest. Usually a backoff, a free slot or an operator comes first.
+	// longestSuspension is when a member is loaded at the latest. Usually a backoff, a free slot or an operator comes
+	// first.
 	longestSuspension = 10 * time.Minute
 	// longQueue is how many attempts of an action must wait for a slot before others wait without their members.
 	longQueue = sharedAttempts

@@ -12,7 +12,12 @@ import (
 func TestHazard81_CommandsGatherOnlyWhileOthersCome(t *testing.T) {
 	const commands = 1000
 	h := newByHand(t)
-	if err := h.Lifecycle.Start(Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}}}); err != nil {
+	spec := Spec{
+		Group: g1, Member: 1, Name: "g", Type: "sum",
+		Config:        rsm.EncodeConfig(quick),
+		InitialVoters: []Peer{{Member: 1, Node: 1}},
+	}
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	h.settle()

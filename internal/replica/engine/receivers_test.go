@@ -43,7 +43,12 @@ func TestReceiverThatHangsLeavesPermitsToOthers(t *testing.T) {
 	}
 	defer h.Close()
 	h.Snapshots.LimitSnapshots(snapshotlimit.Limit{Count: 2, All: true}, snapshotlimit.Limit{Count: 2})
-	if err := h.Lifecycle.Start(Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}); err != nil {
+	spec := Spec{
+		Group: g1, Member: 1, Name: "g", Type: "sum",
+		Config:        rsm.EncodeConfig(quick),
+		InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}},
+	}
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	m := h.member(g1)

@@ -43,7 +43,7 @@ func (h *Lifecycle) StartAll(specs []Spec, seeds map[ident.GroupID]*resting.Seed
 		}
 		all = append(all, a)
 	}
-	if h.storeAll(all) != nil { // such as when one of them has a record already, which must not cost the others their seeds
+	if h.storeAll(all) != nil { // one that has a record already must not cost the others their seeds
 		all = slices.DeleteFunc(all, func(a arrival) bool {
 			failed := h.storeAll([]arrival{a}) != nil
 			if failed {

@@ -241,7 +241,12 @@ func TestHazard181_AnExportNamesEachCommandThatMustBeSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer state.Close()
-	if err := h.Lifecycle.Start(Spec{Group: g1 + 1, Member: 1, Name: "next", Type: "buggy", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}}, Loaded: true}); err != nil {
+	spec := Spec{
+		Group: g1 + 1, Member: 1, Name: "next", Type: "buggy",
+		Config:        rsm.EncodeConfig(quick),
+		InitialVoters: []Peer{{Member: 1, Node: 1}}, Loaded: true,
+	}
+	if err := h.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("the state is loaded", func() bool { return !errors.Is(h.Snapshots.LoadState(t.Context(), g1+1, 0, state), group.ErrNoMember) })

@@ -49,7 +49,8 @@ func leadsWithWork(u *residency.Unloaded) bool {
 	return u != nil && u.Work != residency.NoWork && u.Common.Leads()
 }
 
-// loadForEffects implements effects.Config.Load. It goes through the event loop, which may still be unloading the member.
+// loadForEffects implements effects.Config.Load. It goes through the event loop, which may still be unloading the
+// member.
 func (h *loader) loadForEffects(g ident.GroupID) {
 	h.loopOf(g).call(func() { h.load(g, false, 0, func(error) {}) })
 }

@@ -34,6 +34,8 @@ const (
 	maxWatched = 10_000
 	// MaxBytes limits the watched queries of all groups that a node leads, with their newest answers.
 	MaxBytes = 256 << 20
+	// queryOverhead is the other memory of a query, with its share of a table that outlasts its member.
+	queryOverhead = 512
 	// freshTime is how long new watchers get an answer that was computed for others. It may depend on the time.
 	freshTime = time.Second
 	// longQuery is how long a watched query may take before the group's commands get as much time for themselves.
@@ -106,8 +108,7 @@ type watchedQuery struct {
 
 // makeRoom counts a query with an answer. After an error, the query must be forgotten.
 func (t *Table) makeRoom(w *watchedQuery, answer []byte) error {
-	const overhead = 512 // with its share of the table, which may outlast its member
-	size := int64(overhead + len(w.query) + len(answer))
+	size := int64(queryOverhead + len(w.query) + len(answer))
 	if w.memory.Held() == size {
 		return nil
 	}

@@ -57,7 +57,7 @@ func TestWatchedAnswersAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := unchanging(t, make([]byte, 500))
 		_, err := await(table, "q", Known{Index: 1})
-		if synctest.Wait(); err != nil || table.config.Memory.Used() != 501 {
+		if synctest.Wait(); err != nil || table.config.Memory.Used() != queryOverhead+501 {
 			t.Fatalf("%d bytes are counted: %v", table.config.Memory.Used(), err)
 		}
 		if _, err := await(table, "another", Known{Index: 1}); !errors.Is(err, group.ErrOverloaded) {

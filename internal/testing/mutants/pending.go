@@ -41,12 +41,12 @@ var pendingMutants = []Mutant{
 	},
 	{
 		Name: "effect-lost-with-its-leader", Hazard: 59, File: "internal/replica/effects/table.go",
-		Old: "\tfor _, e := range t.pending.Ordered() {\n\t\tt.start(g, e)\n\t}\n", New: "",
+		Old: "\tfor _, e := range t.pending.Ordered() {\n\t\tt.start(g, e, former)\n\t}\n", New: "",
 		CaughtBy: simulated,
 	},
 	{
 		Name: "effect-tried-once", Hazard: 59, File: "internal/replica/effects/table.go",
-		Old: "\t\taction.release(names.ID)\n\t\tif err == nil {", New: "\t\taction.release(names.ID)\n\t\tif true {",
+		Old: "callUnloaded(action)\n\t\tif err == nil {", New: "callUnloaded(action)\n\t\tif true {",
 		CaughtBy: simulated,
 	},
 	{

@@ -29,7 +29,7 @@ var unloadMutants = []Mutant{
 	{
 		// It looks before and after the load, each is enough.
 		Name: "loaded-follower-trusts-a-dead-leader", Hazard: 71, File: "internal/replica/engine/reload.go",
-		Old: "if info.Leader == 0 || u.Open > 0 {", New: "if u.Open > 0 {",
+		Old: "if info.Leader == 0 || u.Open > 0 ||", New: "if u.Open > 0 ||",
 		Also:     []Change{{Old: "\tif leaderless {", New: "\tif false {"}},
 		CaughtBy: "./internal/replica/engine -run ^TestHazard71_",
 	},

@@ -29,7 +29,7 @@ var walMutants = []Mutant{
 	},
 	{
 		Name: "old-state-not-copied-forward", Hazard: 30, File: "internal/storage/wal/forward.go",
-		Old: "meta = ml.stateSegment != 0 && ml.stateSegment <= at || ml.baseSegment != 0 && ml.baseSegment <= at", New: "_ = at",
+		Old: "meta := ml.oldestMetaSegment() <= uint32(r.segment.number)", New: "meta := false",
 		CaughtBy: "./internal/storage/wal -run ^TestHazard28_30_",
 	},
 	{

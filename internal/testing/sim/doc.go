@@ -23,8 +23,8 @@
 // From seed 500,000,000,000 on, also in models on the simulator, nodes have no memory for their objects, so most
 // replicas are records. A third of these runs have a rolling upgrade from the rules of release 8.
 //
-// From seed 1,000,000,000,000 on, that no longer holds, and fleets have 11 to 15 nodes, which is too many for heartbeats
-// between all pairs. These fleets use copysets, and operators change their limit.
+// From seed 1,000,000,000,000 on, that no longer holds, and fleets have 11 to 15 nodes, which is too many for
+// heartbeats between all pairs. These fleets use copysets, and operators change their limit.
 //
 // From seed 2,000,000,000,000 on, also in models on the simulator, only three nodes hold the catalog,
 // at least two others subscribe to it, and each node caches only two routes, unless the case counts

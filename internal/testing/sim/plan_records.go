@@ -8,7 +8,8 @@ import (
 )
 
 // From firstRecordSeed up to firstLargeSeed, the groups are objects for which the nodes have no memory. So most
-// replicas are records, and new followers begin as such. In a third of these runs, the nodes are upgraded from release 8.
+// replicas are records, and new followers begin as such. In a third of these runs, the nodes are upgraded from release
+// 8.
 const firstRecordSeed = 500_000_000_000
 
 // recordMemory is less than one loaded member needs, and has room for a few dozen tails.

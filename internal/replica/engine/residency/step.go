@@ -140,7 +140,8 @@ func (t *Table) Synced(w *Write, durable bool) (waiting []Message, ok bool) {
 	return t.takeDelayed(w.group)[1:], durable // the first one has caused the write
 }
 
-// overtakeWrite lets a load take over from the write of a record, if there is one. It also updates u, the caller's copy.
+// overtakeWrite lets a load take over from the write of a record, if there is one. It also updates u, the caller's
+// copy.
 func (t *Table) overtakeWrite(row *unloadedRow, u *Unloaded) {
 	w := t.writing[row.group]
 	delete(t.writing, row.group)

@@ -14,8 +14,8 @@ import (
 )
 
 // A Seed is the small snapshot with which a new member begins as a record. It comes from another member in a move, from
-// a backup in a restore, or from the type of a new object. A snapshot has only what is committed, so any member that has
-// promised nothing may begin with it. The group's leader need not know.
+// a backup in a restore, or from the type of a new object. A snapshot has only what is committed, so any member that
+// has promised nothing may begin with it. The group's leader need not know.
 type Seed struct {
 	Group    ident.GroupID  `msgpack:"g"`
 	Snapshot store.Snapshot `msgpack:"s"`
@@ -57,8 +57,8 @@ func (seed *Seed) Stored(spec *durable.Spec) (store.NewMember, error) {
 	return m, err
 }
 
-// List lists a member as a record, once the store has it with its seed. If it returns false, the caller starts the member
-// from what its disk has.
+// List lists a member as a record, once the store has it with its seed. If it returns false, the caller starts the
+// member from what its disk has.
 func (n *Node) List(spec *durable.Spec, seed *Seed) bool {
 	s, typ := &seed.Snapshot, n.Types[spec.Type]
 	config, err := consensus.DecodeConfiguration(s.Config)
