@@ -116,7 +116,8 @@ func TestHazard111_AMemberThatDoesNotStartKeepsNoGroupFromBeginning(t *testing.T
 		t.Fatal(err)
 	}
 	spec := engine.Spec{Group: n.catalog.Load().NextGroup(), Member: 99, Name: "b", Type: sumType.TypeName(), InitialVoters: []engine.Peer{{Member: 98, Node: 98}, {Member: 99, Node: n.id}}}
-	if err := n.host.Lifecycle.Start(spec); err != nil { // it never has a leader, and no other member of the group can start beside it
+	// It never has a leader, and no other member of the group can start beside it.
+	if err := n.host.Lifecycle.Start(spec); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := n.router.Propose(ctx, &catalog.AddGroup{Name: "b", Type: spec.Type, Replicas: 1, Members: []ident.NodeID{n.id}}); err != nil {

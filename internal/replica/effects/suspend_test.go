@@ -87,7 +87,8 @@ func TestOperatorsReachSuspendedEffects(t *testing.T) {
 			if _, ok := n.load(g.id).unload(); !ok {
 				t.Fatal("the effect is not suspended")
 			}
-			if changed, _ := n.Change(t.Context(), Change{Filter: Filter{Action: "other"}}); changed != 0 || n.SuspendedBytes() == 0 {
+			changed, _ := n.Change(t.Context(), Change{Filter: Filter{Action: "other"}})
+			if changed != 0 || n.SuspendedBytes() == 0 {
 				t.Error("a change of another action has loaded the member")
 			}
 			changed, err := n.Change(t.Context(), c)

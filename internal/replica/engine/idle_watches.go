@@ -56,7 +56,8 @@ func (w *idleWatches) tableOf(h *Host, g ident.GroupID) *watch.Table {
 		return nil
 	}
 	info, _ := h.Directory.Info(g)
-	if info.Role != consensus.Leader || info.Term != kept.term || h.Directory.LeavesToOthers(g) || h.config.Retired.Has(g) {
+	leads := info.Role == consensus.Leader && info.Term == kept.term
+	if !leads || h.Directory.LeavesToOthers(g) || h.config.Retired.Has(g) {
 		return nil
 	}
 	return kept.table

@@ -24,7 +24,7 @@ func (c clock) Monotonic() int64 { return 1 + int64(time.Since(c.began)) }
 func unchanging(t *testing.T, body []byte) *Table {
 	return New(Config{
 		Now:  time.Now,
-		Name: "g", Memory: quota.New(1000),
+		Name: "g", Memory: quota.New(queryOverhead + 1000),
 		Exec:  clock{scheduler.System, time.Now()},
 		Go:    func(f func(context.Context)) { go f(t.Context()) },
 		Query: func(context.Context, string, uint64) (Result, error) { return Result{Index: 1, Body: body}, nil },
@@ -57,7 +57,8 @@ func TestWatchedAnswersAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := unchanging(t, make([]byte, 500))
 		_, err := await(table, "q", Known{Index: 1})
-		if synctest.Wait(); err != nil || table.config.Memory.Used() != queryOverhead+501 {
+		synctest.Wait()
+		if err != nil || table.config.Memory.Used() != queryOverhead+501 {
 			t.Fatalf("%d bytes are counted: %v", table.config.Memory.Used(), err)
 		}
 		if _, err := await(table, "another", Known{Index: 1}); !errors.Is(err, group.ErrOverloaded) {

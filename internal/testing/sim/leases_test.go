@@ -11,7 +11,10 @@ import (
 // Groups with leases go quiet, sleep and are unloaded, while clocks drift and nodes pause, restart and are upgraded from release 4.
 func TestHazard295_QuietLeasesHold(t *testing.T) {
 	t.Parallel()
-	wanted := []string{"lease reads at a quiet leader", "attacked lease of a quiet leader", "upgrades", "lease reads without the event loop"}
+	wanted := []string{
+		"lease reads at a quiet leader", "attacked lease of a quiet leader", "upgrades",
+		"lease reads without the event loop",
+	}
 	holdUntil(t, 8, wanted, func(seed uint64) Plan {
 		const faults = Lease | Drift | Pause | Crash | Sleep | Transfer
 		p := NewPlan(Groups, seed, faults, Sound)
