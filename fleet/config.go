@@ -156,8 +156,9 @@ type Config struct {
 	// MemberMemory is how many bytes of memory the groups on this node may use before some leave the memory earlier than after
 	// [group.Config.UnloadAfter]: first those that sleep, then those that were not called for a moment. Their next call takes a few milliseconds
 	// longer. If that does not keep up, calls of groups on disk are refused with [group.ErrOverloaded]. Groups that UnloadAfter keeps in memory
-	// stay, also beyond this limit. So do groups with pending effects, undelivered messages or watchers. Once those
-	// take far more than this limit, the calls that would add to them are refused too.
+	// stay, also beyond this limit. So do leaders whose effects are running, and state machines and large objects with
+	// pending effects or messages. Once those take far more than this limit, the calls that would add to them are
+	// refused too.
 	// For each group, the node counts 7 KiB, the decoded state, the pending effects, and the log since the last
 	// snapshot. For a state that writes its own snapshots, it counts twice their size. The catalog and groups on disk
 	// do not count.

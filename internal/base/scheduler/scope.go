@@ -121,8 +121,10 @@ func (w *waiter) isOver() bool {
 	return w.err != nil
 }
 
-// Sleep waits for d. It returns false when ctx or the scope ended first.
-func (s *Scope) Sleep(ctx context.Context, d time.Duration) bool { return s.Await(ctx, d) == nil }
+// Sleep waits for d, which may be zero or negative. It returns false when ctx or the scope ended first.
+func (s *Scope) Sleep(ctx context.Context, d time.Duration) bool {
+	return s.Await(ctx, max(d, time.Nanosecond)) == nil
+}
 
 // Outcome waits for the result of an asynchronous call.
 func (s *Scope) Outcome(ctx context.Context, begin func(done func(error))) error {
