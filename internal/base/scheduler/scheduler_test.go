@@ -100,3 +100,10 @@ func TestSleep(t *testing.T) {
 		}
 	})
 }
+
+func TestASleepOfNoDurationEnds(t *testing.T) {
+	s := NewScope(new(single))
+	if !s.Sleep(t.Context(), 0) || !s.Sleep(t.Context(), -time.Second) {
+		t.Error("the sleep was interrupted")
+	}
+}
