@@ -104,8 +104,12 @@ var (
 	tableRows     = describe("raftfleet_table_rows", "Rows in a table or items in a stream, summed over the loaded objects that this node leads.", "type", "table")
 	tableBytes    = describe("raftfleet_table_bytes", "Encoded size of a table or stream, including keys and indexes, summed over the loaded objects that this node leads.", "type", "table")
 	tablesFullest = describe("raftfleet_tables_fullest_ratio", "Highest fraction of MaxTableBytes used by any loaded object that this node leads. At 1, that object's tables cannot grow.")
-	consumerLag   = describe("raftfleet_consumer_lag_items", "Stream items that a consumer has not processed yet, summed over the loaded objects that this node leads.", "type", "consumer")
-	consumerAge   = describe("raftfleet_consumer_lag_seconds", "Age of the oldest stream item that a consumer has not processed yet, in the loaded objects that this node leads.", "type", "consumer")
+	consumerLag   = describe("raftfleet_consumer_lag_items",
+		"Stream items that a consumer has not processed yet, summed over the objects that this node leads.",
+		"type", "consumer")
+	consumerAge = describe("raftfleet_consumer_lag_seconds",
+		"Age of the oldest stream item that a consumer has not processed yet, in the objects that this node leads.",
+		"type", "consumer")
 )
 
 // collectTables collects the metrics of tables, streams and consumers.
@@ -115,18 +119,22 @@ func (m *Metrics) collectTables(to chan<- prometheus.Metric) {
 		typeName, name string
 	}
 	values, fullest, now := make(map[series]float64), 0.0, m.Clock.Now()
+	addLag := func(typeName, consumer string, items uint64, since int64) {
+		oldest, age := series{consumerAge, typeName, consumer}, 0.0
+		if items > 0 {
+			age = now.Sub(time.Unix(0, since)).Seconds()
+		}
+		values[oldest] = max(values[oldest], age)
+		values[series{consumerLag, typeName, consumer}] += float64(items)
+	}
+	m.Reports.EachUnloadedLag(addLag)
 	m.Reports.EachTables(func(typeName string, all []tables.Info, used float64) {
 		fullest = max(fullest, used)
 		for _, t := range all {
 			values[series{tableRows, typeName, t.Name}] += float64(t.Rows)
 			values[series{tableBytes, typeName, t.Name}] += float64(t.Bytes)
 			for _, c := range t.Consumers {
-				oldest, age := series{consumerAge, typeName, c.Name}, 0.0
-				if c.Lag > 0 {
-					age = now.Sub(time.Unix(0, c.Since)).Seconds()
-				}
-				values[oldest] = max(values[oldest], age)
-				values[series{consumerLag, typeName, c.Name}] += float64(c.Lag)
+				addLag(typeName, c.Name, c.Lag, c.Since)
 			}
 		}
 	})

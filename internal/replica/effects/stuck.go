@@ -24,7 +24,7 @@ type Stuck struct {
 func (r *Runner) Stuck(f Filter) (all []Stuck) {
 	now := r.config.Exec.Monotonic()
 	longest := r.longestAttempts(now)
-	r.eachLoaded(f, func(g Group, t *Table, run *run) {
+	suspended := r.eachLoaded(f, func(g Group, t *Table, run *run) {
 		took, action := time.Duration(now-run.since), run.effect.Action
 		if took < stuckAfter || run.keepsFailing(now) {
 			return
@@ -50,7 +50,22 @@ func (r *Runner) Stuck(f Filter) (all []Stuck) {
 			s.Waiting++
 		}
 	})
+	for i := range all {
+		all[i].Waiting += countWaiting(suspended, &f, Action{all[i].Example.Of.Type, all[i].Example.Action})
+	}
 	return all
+}
+
+// countWaiting returns how many suspended runs of an action wait for a slot.
+func countWaiting(suspended []*suspension, f *Filter, action Action) (count int) {
+	for _, s := range suspended {
+		for i := 0; s.names.Type == action.Type && f.matchesGroup(s.names) && i < len(s.runs); i++ {
+			if run := &s.runs[i]; run.state == Waiting && run.effect.Action == action.Name && f.matches(run.effect) {
+				count++
+			}
+		}
+	}
+	return count
 }
 
 func (r *Runner) longestAttempts(now int64) map[Action]time.Duration {

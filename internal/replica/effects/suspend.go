@@ -32,8 +32,16 @@ type suspension struct {
 	names  Names
 	term   uint64
 	runs   []run
+	lags   []Lag
 	bytes  int64
 	called atomic.Bool // the member is loaded because its turn has come
+}
+
+// A Lag says how far a consumer of a group is behind.
+type Lag struct {
+	Consumer string
+	Items    uint64
+	Since    int64 // the fleet's time of the oldest item, in ns since 1970
 }
 
 // suspensionTime returns how long all effects will wait. It returns false if one of them runs, or may run at any
@@ -67,14 +75,15 @@ func (t *Table) MaySuspend(g Group, least time.Duration) bool {
 }
 
 // Suspend ends the runs of a member that is being unloaded, if MaySuspend is true. It returns after how long the member
-// must be loaded. The caller then calls Lead on the next table, or Runner.Forget.
-func (t *Table) Suspend(g Group, least time.Duration) (d time.Duration, ok bool) {
+// must be loaded. The caller then calls Lead on the next table, or Runner.Forget. lags is for EachLag.
+func (t *Table) Suspend(g Group, least time.Duration, lags ...Lag) (d time.Duration, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if d, ok = t.suspensionTime(g); !ok || d < least {
 		return 0, false
 	}
 	s := &suspension{names: g.Names(), term: t.term, runs: make([]run, 0, len(t.runs)), bytes: suspendedOverhead}
+	s.lags, s.bytes = lags, s.bytes+int64(len(lags))*suspendedOverhead/4
 	for _, e := range t.pending.Ordered() {
 		r := t.runs[e.Number]
 		r.cancel()
@@ -144,6 +153,15 @@ func (r *Runner) Forget(g ident.GroupID) {
 	if s := r.suspended[g]; s != nil {
 		delete(r.suspended, g)
 		r.suspendedBytes.Add(-s.bytes)
+	}
+}
+
+// EachLag calls f for the consumers of unloaded leaders that are behind.
+func (r *Runner) EachLag(f func(Names, Lag)) {
+	for _, s := range r.tables(func(*Table, Group) {}) {
+		for _, lag := range s.lags {
+			f(s.names, lag)
+		}
 	}
 }
 

@@ -127,6 +127,7 @@ func (h *Calls) ChangeEffects(ctx context.Context, g ident.GroupID, c effects.Ch
 	if info, ok := h.directory.Info(g); ok && info.Role == consensus.Leader {
 		return changed, nil // it is unloaded, and has none
 	}
+	h.appliers.Effects.Forget(g) // its record no longer leads, as after the loss of its quorum
 	return 0, effects.ErrNotLeading
 }
 

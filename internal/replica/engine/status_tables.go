@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -80,6 +81,11 @@ func (h *Reports) EachTables(f func(typeName string, all []tables.Info, used flo
 			f(m.spec.Type, s.Tables(), float64(used)/float64(limit))
 		}
 	})
+}
+
+// EachUnloadedLag calls f for the consumers that are behind in the unloaded objects that are led here.
+func (h *Reports) EachUnloadedLag(f func(typeName, consumer string, items uint64, since int64)) {
+	h.appliers.Effects.EachLag(func(g effects.Names, l effects.Lag) { f(g.Type, l.Consumer, l.Items, l.Since) })
 }
 
 // BeyondLimits returns the messages and timers that have lately failed at a fixed limit of tables, in groups that were led here.

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
@@ -312,7 +313,10 @@ func (a *Applier) StopIdle(least time.Duration) (effectsWait time.Duration, ok b
 		return 0, false
 	}
 	if ld := &a.Leadership; ld.effects.Runs() > 0 {
-		if effectsWait, ok = ld.effects.Suspend((*actor)(ld), least); !ok {
+		if !a.state.IsObject() || a.state.Object.RowsOnDisk() != nil { // lags must not wait for the disk
+			return 0, false
+		}
+		if effectsWait, ok = ld.effects.Suspend((*actor)(ld), least, a.lags()...); !ok {
 			return 0, false
 		}
 	}
@@ -321,6 +325,18 @@ func (a *Applier) StopIdle(least time.Duration) (effectsWait time.Duration, ok b
 	a.state.Drop()
 	a.node.keyQueue.release(a)
 	return effectsWait, true
+}
+
+// lags returns the consumers that are behind.
+func (a *Applier) lags() (lags []effects.Lag) {
+	for _, t := range a.state.Tables() {
+		for _, c := range t.Consumers {
+			if c.Lag > 0 {
+				lags = append(lags, effects.Lag{Consumer: c.Name, Items: c.Lag, Since: c.Since})
+			}
+		}
+	}
+	return lags
 }
 
 // Abandon answers the callers that wait for later indexes or for snapshots, because the member has failed.
