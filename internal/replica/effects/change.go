@@ -86,7 +86,11 @@ func (r *Runner) Change(ctx context.Context, c Change) (changed int, err error) 
 		}
 		running++
 		r.config.Go(func() {
+			wasUnloaded := r.suspensionOf(g) != nil
 			n, err := r.config.Change(ctx, g, c)
+			if wasUnloaded && errors.Is(err, ErrNotLeading) { // it has lost its quorum meanwhile, so it is skipped
+				err = nil
+			}
 			outcomes <- outcome{n, err}
 		})
 	}
