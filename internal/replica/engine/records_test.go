@@ -401,7 +401,8 @@ func loseLeaderBeforeCommit(t *testing.T, deaf consensus.MemberID) {
 		return u != nil && u.Open > 0
 	})
 	o.cutOff(1, true)
-	o.eventually("node 2 has noticed it", func() bool { return o.host(2).Health.gone(1) })
+	// A follower that is loaded while it still trusts its leader waits for the election timeout, as after a restart.
+	o.eventually("both have noticed it", func() bool { return o.host(2).Health.gone(1) && o.host(3).Health.gone(1) })
 	if deaf != 0 {
 		o.host(2).loader.load(g1, true, 0, func(error) {}) // as for a call
 	}
