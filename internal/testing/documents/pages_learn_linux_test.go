@@ -28,6 +28,7 @@ var learnPages = part{
 			"go run ./cmd/fleetsim --level space --for 15m", "go run ./cmd/fleetsim --mutants",
 			"go run ./cmd/fleetsim --level platform --for 15m", "go run ./cmd/fleetchaos --platform",
 			"go run ./cmd/fleetsim --level runbooks --for 20m",
+			"go run ./cmd/fleetsim --level fleet --seed 500000000000 --for 10m",
 			"go run ./cmd/fleetsim --level fleet --seed 1000000000000 --for 10m",
 			"go run ./cmd/fleetsim --level fleet --seed 2000000000000 --for 10m",
 			"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/lan -run DNS -timeout 20m -nodes 12 -outage 5m",
