@@ -31,6 +31,8 @@ const (
 	effectsRetry = time.Second
 	// preferredRetry is the pause before the next check whether the preferred leader has caught up.
 	preferredRetry = time.Second
+	// quorumRetry is the pause before the next check whether an unloaded leader has its quorum back.
+	quorumRetry = 2 * time.Second
 	// stepTimeout bounds one step.
 	stepTimeout = 5 * time.Second
 	// prepareTimeout is how long new members wait for a snapshot that would spare them the log.
@@ -173,7 +175,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			}
 			for _, g := range groups {
 				r.batches.forget(g)
-				if r.Leads(g) {
+				if r.mayStep(g) {
 					r.queue.add(g, r.Exec.Now())
 				} else if record, exists := c.GroupByID(g); exists && awaitsLeader(record) {
 					leaderless.add(g)
@@ -207,7 +209,7 @@ func (r *Reconciler) mayHaveToMove(c catalog.View) (groups []ident.GroupID) {
 			return true
 		}
 		g, exists := c.GroupByID(info.Group)
-		return exists && (info.Sealed != 0 || info.Role == consensus.Leader && g.Preferred != r.ID)
+		return exists && (info.Sealed != 0 || leadsOrWill(info) && g.Preferred != r.ID)
 	}) {
 		groups = append(groups, info.Group)
 	}
@@ -368,7 +370,8 @@ type ledGroup struct {
 // returns false if this node does not lead the group, or the group was removed or has ended and has no effects.
 func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool) {
 	c := r.Catalog.CurrentView()
-	if c == nil || !r.Leads(id) {
+	info, _ := r.Directory.Info(id)
+	if c == nil || r.awaitQuorum(&info) || info.Role != consensus.Leader {
 		return nil, false
 	}
 	status, err := r.Directory.Status(ctx, id)
@@ -382,7 +385,7 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 		return nil, false
 	}
 	s := &status.Core
-	if s.Role != consensus.Leader {
+	if r.awaitQuorum(&status.Info) || s.Role != consensus.Leader {
 		return nil, false
 	}
 	l := &ledGroup{id: id, of: c.ID(), name: status.Info.Name, sealed: status.Info.Sealed, ended: status.Info.Ended(), status: s}
@@ -400,6 +403,15 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 	}
 	e, ended := c.Ended(id)
 	return l, ended && e.Effects
+}
+
+// awaitQuorum schedules another look at an unloaded leader that lacks its quorum, and reports whether it did.
+// Nothing else would bring the group back into the queue.
+func (r *Reconciler) awaitQuorum(info *engine.Info) bool {
+	if info.LacksQuorum {
+		r.queue.add(info.Group, r.Exec.Now().Add(quorumRetry))
+	}
+	return info.LacksQuorum
 }
 
 // suited drops the preferred leader of a target while its build serves less than that of this node. See followCatalog for when that ends.

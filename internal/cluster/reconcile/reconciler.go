@@ -134,6 +134,15 @@ func (r *Reconciler) Leads(g ident.GroupID) bool {
 	return ok && info.Role == consensus.Leader
 }
 
+// mayStep reports whether the next step of a group is up to this node.
+func (r *Reconciler) mayStep(g ident.GroupID) bool {
+	info, _ := r.Directory.Info(g)
+	return leadsOrWill(&info)
+}
+
+// leadsOrWill reports whether a member leads, or will lead again as soon as its quorum is back.
+func leadsOrWill(info *engine.Info) bool { return info.Role == consensus.Leader || info.LacksQuorum }
+
 // Unhosted returns the groups that should have a member here, and have none. Either the program lacks their type, or a
 // recovered catalog may not know that they were removed.
 func (r *Reconciler) Unhosted() (groups []ident.GroupID) {

@@ -157,7 +157,7 @@ func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 		r.awaited.Delete(id)
 		if c := r.Catalog.CurrentView(); c != nil && ctx.Err() == nil && due() {
 			for g := range c.EachOn(r.ID) {
-				if g.Preferred == id && r.Leads(g.ID) {
+				if g.Preferred == id && r.mayStep(g.ID) {
 					r.queue.add(g.ID, r.Exec.Now())
 				}
 			}

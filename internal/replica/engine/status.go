@@ -50,7 +50,8 @@ func (h *Directory) infoOf(g ident.GroupID, u *residency.Unloaded) Info {
 		Asleep: true, Unloaded: true, OnlyVoter: len(voters) == 1, Sealed: c.Sealed,
 	}
 	if c.Leads() {
-		if h.health.peers.Tally(voters).Quorum() {
+		info.LacksQuorum = !h.health.peers.Tally(voters).Quorum()
+		if !info.LacksQuorum {
 			info.Role, info.Leader = consensus.Leader, h.node
 		}
 	} else if c.LeaderNode != 0 && h.health.peers.Runs(c.LeaderNode, c.LeaderBoot) {

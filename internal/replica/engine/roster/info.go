@@ -26,6 +26,9 @@ type Info struct {
 	Divided string
 	// Unsaved is why the machine could not write its state for the last snapshot.
 	Unsaved string
+	// LacksQuorum is set on an unloaded leader while too few of its voters are heard. Its Role is Follower meanwhile.
+	// When they return, it leads again without an election, and nothing reports that.
+	LacksQuorum bool
 
 	AwaitsTurn bool                     // then it counts as Asleep, see the engine's member.turnAt
 	Config     *consensus.Configuration // nil while the member is on disk only, or being loaded
