@@ -36,13 +36,18 @@ func startWithStuckConsumer(t *testing.T, replicas int, configs ...fleet.Config)
 	if err != nil {
 		t.Fatal(err)
 	}
+	awaitUnloaded(t, f, replicas)
+	return f
+}
+
+func awaitUnloaded(t *testing.T, f *Fleet, replicas int) {
+	t.Helper()
 	for waited := 0; f.memberCounts().Unloaded < replicas; waited++ {
 		if waited == 600 {
 			t.Fatal("the object is never unloaded")
 		}
 		time.Sleep(time.Second)
 	}
-	return f
 }
 
 func TestTheLagOfAnUnloadedObjectIsReported(t *testing.T) {
@@ -71,7 +76,7 @@ func TestARetrySkipsAnUnloadedLeaderWithoutAQuorum(t *testing.T) {
 			t.Fatal(err)
 		}
 		leader := f.Leader("feed")
-		time.Sleep(3 * time.Minute) // until it is unloaded again
+		awaitUnloaded(t, f, 2)
 		for _, m := range status.Members {
 			if m.Role != "leader" {
 				f.Stop(int(m.Node[1] - '0'))

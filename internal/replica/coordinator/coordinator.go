@@ -54,6 +54,7 @@ type Courier struct {
 
 	expiredHolds atomic.Int64
 	attempts     attempts
+	agentCount   atomic.Int64 // len(agents)
 
 	mu      sync.Mutex
 	agents  map[ident.GroupID]*agent
@@ -96,6 +97,7 @@ func (c *Courier) agentLocked(id ident.GroupID, self Address) (a *agent, isNew b
 		}
 		a = &agent{courier: c, id: id, self: self, due: math.MaxInt64, errands: make(map[errandKey]*errand)}
 		c.agents[id] = a
+		c.agentCount.Store(int64(len(c.agents)))
 	}
 	if !c.ticking {
 		c.ticking = c.Exec.Background(c.run)
@@ -135,13 +137,14 @@ func (c *Courier) goesOn(a *agent, needed bool, due int64) bool {
 		a.again = false
 		return true
 	}
-	if a.undeliverable.Load() {
+	if a.lookedSinceRound = true; a.undeliverable.Load() {
 		due = max(due, c.Exec.Monotonic()+int64(len(c.agents))*int64(pausePerAgent))
 	}
 	if a.looking, a.due = false, due; a.soon { // the look may have missed a change
 		c.lookSoonLocked(a)
 	} else if !needed && a.directs == 0 {
 		delete(c.agents, a.id)
+		c.agentCount.Store(int64(len(c.agents)))
 	}
 	return false
 }
@@ -190,7 +193,7 @@ func (c *Courier) closeStreams(ctx context.Context) {
 		senders []*agent
 	}
 	parcels, before := make(map[string]*parcel), uint64(c.Now().Add(-closePause).UnixNano())
-	for _, a := range slices.DeleteFunc(c.all(), (*agent).skipsRound) {
+	for _, a := range c.beginRound() {
 		_ = c.Read(a.id, func(s *rsm.State) { // else in the next round
 			for stream := range messages.Closings(&s.Ledger) {
 				if stream.Stamp > before {
@@ -226,23 +229,37 @@ func (c *Courier) closeStreams(ctx context.Context) {
 	defer c.mu.Unlock()
 	c.closing = false
 	for _, a := range c.agents {
-		if !a.skipsRound() {
+		if !a.undeliverable.Load() { // else its next attempt is soon enough, see pausePerAgent
 			a.due = min(a.due, now)
 		}
 	}
 }
 
-// skipsRound reports whether closeStreams would only load the group in vain.
-func (a *agent) skipsRound() bool { return a.undeliverable.Load() && !a.hasClosings.Load() }
+// beginRound returns the agents whose groups closeStreams reads. A sender with an undeliverable message may have to be
+// loaded for that. So it takes part only if it has streams to close, and only once after each attempt.
+func (c *Courier) beginRound() []*agent {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	agents := c.agentsLocked(func(a *agent) bool {
+		return !a.undeliverable.Load() || a.hasClosings.Load() && a.lookedSinceRound
+	})
+	for _, a := range agents {
+		a.lookedSinceRound = false
+	}
+	return agents
+}
 
-// MayUnload reports whether a group has a message that has kept failing, and all agents fit into a budget of bytes. Its
-// leader may then be unloaded, since Read loads it for each attempt. It does not wait.
-func (c *Courier) MayUnload(g ident.GroupID, budget int64) bool {
+// MayUnload reports whether a group has a message that has kept failing. Its leader may then be unloaded, since Read
+// loads it for each attempt. It does not wait.
+func (c *Courier) MayUnload(g ident.GroupID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	a := c.agents[g]
-	return a != nil && a.undeliverable.Load() && int64(len(c.agents))*agentBytes <= budget
+	return a != nil && a.undeliverable.Load()
 }
+
+// Bytes returns about how much memory the courier needs. It takes no lock.
+func (c *Courier) Bytes() int64 { return c.agentCount.Load() * agentBytes }
 
 // Messages returns how many messages some of the groups had when the courier last looked at them.
 func (c *Courier) Messages(of func(ident.GroupID) bool) (count int64) {

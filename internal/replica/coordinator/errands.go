@@ -71,10 +71,11 @@ type agent struct {
 	self    Address
 
 	// Guarded by Courier.mu.
-	looking, again bool
-	soon           bool // lookSoonLocked was called during the look
-	due            int64
-	directs        int // transactions between beginDirect and endDirect
+	looking, again   bool
+	soon             bool // lookSoonLocked was called during the look
+	lookedSinceRound bool // see beginRound
+	due              int64
+	directs          int // transactions between beginDirect and endDirect
 
 	wasUrgent atomic.Bool // at the last look. The entry that ends that can have a decision
 

@@ -74,8 +74,8 @@ type HostConfig struct {
 	OnTimersLost func(name string, cause trouble.LossCause, lost timers.Sample)
 	// OnErrands is called when a group that is led here may have something new to send, see ReadLedger. It must not block.
 	OnErrands func(g ident.GroupID, name, typeName string, urgent bool)
-	// SenderMayUnload is coordinator.Courier.MayUnload. It may be nil.
-	SenderMayUnload func(g ident.GroupID, budget int64) bool
+	// Courier delivers the messages of the groups that are led here. It may be nil.
+	Courier Courier
 	// OnDirect gets the direct transactions that groups led here coordinate, and reports whether it takes them. It must not block.
 	OnDirect func(*coordinator.Parked) bool
 	// OnRenewHold answers a request that protocol.Request.RenewsHold, for a hold that exists. It must not block.

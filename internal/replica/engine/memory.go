@@ -36,7 +36,7 @@ func (l *eventLoop) weigh(m *member) {
 
 // memberBytes returns about how much memory all members but the catalog's need.
 func (h *shared) memberBytes() int64 {
-	bytes := h.members.TailBytes(&h.memory) + h.disk.Rows.Memory() + h.appliers.Effects.SuspendedBytes()
+	bytes := h.members.TailBytes(&h.memory) + h.disk.Rows.Memory() + h.waitingBytes()
 	for _, l := range h.loops {
 		bytes += l.bytes.Load()
 	}

@@ -18,17 +18,31 @@ import (
 // courierTimeout is when a leader with undelivered messages is loaded if the courier has not asked for it.
 const courierTimeout = 10 * time.Minute
 
+// Courier is the part of coordinator.Courier that the engine needs.
+type Courier interface {
+	MayUnload(ident.GroupID) bool
+	Bytes() int64
+}
+
+// waitingBytes returns the memory that effects and messages need outside their members.
+func (h *shared) waitingBytes() int64 {
+	bytes := h.appliers.Effects.SuspendedBytes()
+	if h.config.Courier != nil {
+		bytes += h.config.Courier.Bytes()
+	}
+	return bytes
+}
+
 // onlyWaits reports whether the member is a leader whose effects and messages let it leave.
 func (m *member) onlyWaits() bool {
 	h, ld := m.host, &m.applier.Leadership
 	if ld.Leading() == 0 || m.outlook().Kind != records.Busy {
 		return false
 	}
-	room := h.memory.SuspensionBudget() - h.Effects.SuspendedBytes()
-	if m.applier.Ledger().Errands && (h.config.SenderMayUnload == nil || !h.config.SenderMayUnload(m.spec.Group, room)) {
+	if m.applier.Ledger().Errands && (h.config.Courier == nil || !h.config.Courier.MayUnload(m.spec.Group)) {
 		return false
 	}
-	return (ld.Effects().Len() == 0 || room >= 0) && ld.EffectsWait(residency.LeastAbsence)
+	return h.waitingBytes() <= h.memory.SuspensionBudget() && ld.EffectsWait(residency.LeastAbsence)
 }
 
 // dueWithWork returns when the record of a member with effects or messages is due. effectsWait is from StopIdle.
