@@ -39,6 +39,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
+	"github.com/raftfleet/raftfleet/internal/base/rawio"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
 	"github.com/raftfleet/raftfleet/internal/transport/adminurl"
 	"github.com/raftfleet/raftfleet/internal/transport/hostdial"
@@ -166,7 +167,8 @@ func New(c Config) (*Client, error) {
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
-		return c.Dial(ctx, network, address)
+		conn, err := c.Dial(ctx, network, address)
+		return rawio.Conn(conn), err
 	}
 	client := &Client{
 		token: token, zone: c.Zone, timeout: cmp.Or(c.CallTimeout, 10*time.Second), groups: newGroups(cmp.Or(c.CachedGroups, 100_000)),

@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -411,6 +412,7 @@ func TestBadSettingsAreRefused(t *testing.T) {
 }
 
 // To compile for Windows would take minutes. Packages without files for one system, and without syscall, build for all.
+// The one exception is rawio, which does nothing on other systems than Linux.
 func TestAClientLinksNoNodeAndIsPortable(t *testing.T) {
 	t.Parallel()
 	list := func(system string) string {
@@ -420,7 +422,7 @@ func TestAClientLinksNoNodeAndIsPortable(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		return string(out)
+		return regexp.MustCompile(`(?m)^\S+/rawio .*\n`).ReplaceAllString(string(out), "")
 	}
 	windows := list("windows")
 	if linux := list("linux"); linux != windows || !strings.Contains(linux, "/group ") {

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
+	"github.com/raftfleet/raftfleet/internal/base/rawio"
 )
 
 const (
@@ -61,7 +62,7 @@ func (l meteredListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &meteredConn{Conn: conn, heads: l.heads, tls: l.tls != nil}
+	c := &meteredConn{Conn: rawio.Conn(conn), heads: l.heads, tls: l.tls != nil}
 	c.conn, c.unserved.conn = c, c
 	plain := &plainConn{Conn: c, meter: c, log: l.log}
 	if l.tls != nil {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/base/yield"
 )
 
 const (
@@ -19,11 +21,21 @@ var errParked = errors.New("wal: writer waits for space")
 
 var errClosedFull = fmt.Errorf("%w: the disk was full to the end: %w", ErrClosed, ErrFull)
 
+// sharedLately is for how many rounds after one with several batches the writer expects that again.
+const sharedLately = 4
+
 // write is the writer's goroutine.
 func (l *Log) write() {
 	defer close(l.writerDone)
-	for l.awaitWork() {
+	var turns yield.Turns
+	for alone := sharedLately; l.awaitWork(); alone++ {
+		if alone < sharedLately {
+			turns.Give() // a sync costs as much CPU time as dozens of records
+		}
 		l.writeStep()
+		if len(l.taken) > 1 {
+			alone = 0
+		}
 	}
 }
 

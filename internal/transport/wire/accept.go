@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
+	"github.com/raftfleet/raftfleet/internal/base/rawio"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 )
 
@@ -24,7 +25,7 @@ func (t *Transport) acceptAll() {
 	var pauses backoff
 	for {
 		conn, err := t.cfg.Listener.Accept()
-		conn = withRawIO(conn)
+		conn = rawio.Conn(conn)
 		if err != nil {
 			if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return

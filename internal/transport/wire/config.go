@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/rawio"
 )
 
 // Class is a kind of traffic with connections of its own.
@@ -212,5 +213,5 @@ func (c *Config) withDefaults() {
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAlive: -1, Timeout: time.Second}
 	conn, err := d.DialContext(ctx, "tcp", addr)
-	return withRawIO(conn), err
+	return rawio.Conn(conn), err
 }

@@ -1,4 +1,4 @@
-package wire
+package rawio
 
 import (
 	"bytes"
@@ -22,7 +22,7 @@ func TestASocketIsLikeItsConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { conn.Close() })
-		return withRawIO(conn)
+		return Conn(conn)
 	}
 	from, to := open(net.Dial("tcp", listener.Addr().String())), open(listener.Accept())
 	from.SetReadDeadline(time.Now().Add(time.Millisecond))

@@ -1,6 +1,6 @@
 //go:build !race
 
-package wire
+package rawio
 
 import (
 	"io"
@@ -12,7 +12,6 @@ import (
 )
 
 // A socket reads and writes a TCP connection without telling Go's scheduler of its system calls. They never block.
-// The usual way wakes the runtime's monitor thread, which costs an idle process more than the heartbeat that it reads.
 type socket struct {
 	*net.TCPConn
 	raw     syscall.RawConn
@@ -39,8 +38,8 @@ func (t *transfer) attempt(fd uintptr) (done bool) {
 	return t.errno != syscall.EAGAIN
 }
 
-// withRawIO returns a socket for a TCP connection, and any other connection as it is.
-func withRawIO(conn net.Conn) net.Conn {
+// Conn returns a socket for a TCP connection, and any other connection as it is.
+func Conn(conn net.Conn) net.Conn {
 	tcp, isTCP := conn.(*net.TCPConn)
 	if !isTCP {
 		return conn
