@@ -51,7 +51,7 @@ const (
 	// its first command. So once a batch has largeBatch names, the next one gathers for as long as that one has taken, up
 	// to longestGathering, and no other runs beside it.
 	largeBatch       = 4
-	longestGathering = 25 * time.Millisecond
+	longestGathering = 50 * time.Millisecond
 
 	startWait, startPoll = 50 * time.Millisecond, time.Millisecond // see awaitMembers
 )

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 	"github.com/raftfleet/raftfleet/internal/transport/attempts"
@@ -37,6 +38,11 @@ func (r *Router) Count() uint64 {
 func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s callstream.Session, count uint64, err error) {
 	o := &q.Options
 	r.ForgetRoute(q.Name, q.Session.Group)
+	if o.OnDemand != nil && o.Group == 0 && r.seemsFree(q.Name) {
+		if s.Created, err = r.Groups.Create(ctx, q.Name, o.Type, o.OnDemand); err != nil {
+			return s, 0, cmp.Or(ctx.Err(), err)
+		}
+	}
 	for {
 		err = r.AtLeader(ctx, q.Name, func(ctx context.Context, route cache.Route) (err error) {
 			if o.Group != 0 && o.Group != route.Group {
@@ -69,6 +75,18 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 		}
 		s.Created = s.Created || created
 	}
+}
+
+// seemsFree reports whether this node's copy of the catalog has no group of a name, and no reason to wait for one. The
+// copy may be behind. That is good enough to create the group, since the catalog skips a name that is taken.
+func (r *Router) seemsFree(name string) bool {
+	c := r.Catalog.Current()
+	if c == nil || name == catalog.GroupName || len(c.Restores().Incomplete()) > 0 {
+		return false
+	}
+	_, incomplete := r.checkComplete(c)
+	_, taken := c.Find(name)
+	return incomplete == nil && !taken
 }
 
 // SessionCommand answers callstream.SessionCommand.
