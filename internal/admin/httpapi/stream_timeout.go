@@ -17,6 +17,7 @@ type lazyTimeout struct {
 	timed  context.Context // nil until it is needed
 	cancel context.CancelFunc
 	ended  bool
+	waited bool // WithoutDeadline was called
 }
 
 func newLazyTimeout(parent context.Context, deadline time.Time) *lazyTimeout {
@@ -33,6 +34,17 @@ func (c *lazyTimeout) Done() <-chan struct{} {
 		c.onWait(c)
 	}
 	return c.start().Done()
+}
+
+// WithoutDeadline implements scheduler.LazyDeadline.
+func (c *lazyTimeout) WithoutDeadline() context.Context {
+	if c.onWait != nil {
+		c.onWait(c)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.waited = true
+	return c.Context
 }
 
 func (c *lazyTimeout) Err() error {
@@ -76,5 +88,5 @@ func (c *lazyTimeout) end() (waited bool) {
 	if c.timed != nil {
 		c.cancel()
 	}
-	return c.timed != nil
+	return c.timed != nil || c.waited
 }

@@ -55,6 +55,8 @@ type Options struct {
 	Timeout time.Duration
 	// Token is the name of the token that the node has checked, see group.TokenName. It is never read from a client.
 	Token string
+	// Leader, unless it is nil, is set to the node that led the group when a query succeeded. Only a node sets it.
+	Leader *ident.NodeID
 }
 
 // OnDemand says how to create a group of a type.

@@ -89,3 +89,10 @@ func OnSystem(x Exec) bool {
 	}
 	return x == System
 }
+
+// A LazyDeadline is a context that starts a timer only when its Done is called. A caller that already has a timer can
+// avoid that cost: it waits for WithoutDeadline().Done(), and watches Deadline itself.
+type LazyDeadline interface {
+	context.Context
+	WithoutDeadline() context.Context
+}

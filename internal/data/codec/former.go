@@ -4,6 +4,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"sync"
 )
 
 // A result may contain structs that are also stored, and whose fields a build has renamed. The other end of the call
@@ -84,7 +85,9 @@ func (l *layout) inherit(from *layout) {
 // needs it fails to decode the bytes instead of reading zeros.
 func (c *Codec) EncodeWithin(limit int, v any) ([]byte, error) {
 	value := reflect.ValueOf(v).Elem()
-	e := encoder{narrow: c.narrow, rounds: c.rounds, repeatsUpTo: limit}
+	scratch := scratches.Get().(*[scratchSize]byte)
+	defer scratches.Put(scratch)
+	e := encoder{b: scratch[:0], narrow: c.narrow, rounds: c.rounds, repeatsUpTo: limit}
 	err := e.encode(c.layout, value)
 	if err == nil && c.writesFormer && len(e.b) > limit {
 		e = encoder{narrow: c.narrow, rounds: c.rounds, refused: make(map[*formerName]bool)}
@@ -93,8 +96,16 @@ func (c *Codec) EncodeWithin(limit int, v any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(e.b) <= scratchSize {
+		return append([]byte(nil), e.b...), nil
+	}
 	return e.b, nil
 }
+
+// Short values are encoded into a scratch buffer and then copied, which takes one allocation instead of several.
+const scratchSize = 4 << 10
+
+var scratches = sync.Pool{New: func() any { return new([scratchSize]byte) }}
 
 // formerNames returns those that are written for a struct.
 func (e *encoder) formerNames(l *layout, v reflect.Value) (names []*formerName) {

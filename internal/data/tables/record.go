@@ -117,7 +117,11 @@ func StoredShape(space string, key, value []byte) (string, error) {
 	return r.KeyShape, nil
 }
 
-// record returns what is stored about the table. Its KeyShape is empty if the table was never written.
+// unwritten is the record of all tables that were never written.
+var unwritten record
+
+// record returns what is stored about the table. Its KeyShape is empty if the table was never written. The result is
+// shared, and must not be changed.
 func (t *Table) record(from rows.Reader) (*record, error) {
 	last, sum := atomics.Load(&t.last), recordsSum(from)
 	if last != nil && sum != 0 && last.among.Load() == sum {
@@ -125,7 +129,7 @@ func (t *Table) record(from rows.Reader) (*record, error) {
 	}
 	b := from.Get(recordSpace, []byte(t.Name))
 	if b == nil {
-		return new(record), nil
+		return &unwritten, nil
 	}
 	if last != nil && bytes.Equal(last.encoded, b) {
 		last.among.Store(sum)

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
@@ -49,7 +50,11 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 			a.Body, err = n.Caller.Command(ctx, q.Name, q.Body, optionsOf(q))
 		}
 	case callstream.Query:
+		q.Options.Leader = new(ident.NodeID)
 		a.Body, err = n.Caller.Query(ctx, q.Name, q.Body, optionsOf(q))
+		if a.Leader = *q.Options.Leader; err == nil && a.Leader != 0 {
+			return a // without another search for its route
+		}
 	case callstream.Open:
 		if a.Session, a.Count, err = n.OpenSession(ctx, q); err != nil {
 			err = notSent(err)

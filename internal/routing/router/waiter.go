@@ -81,7 +81,10 @@ func (w *waiter) wait(ctx context.Context, x scheduler.Exec, deadline time.Time)
 		}
 		return context.DeadlineExceeded
 	}
-	_, own := ctx.Deadline()
+	end, own := ctx.Deadline()
+	if lazy, is := ctx.(scheduler.LazyDeadline); is {
+		ctx, deadline, own = lazy.WithoutDeadline(), end, false
+	}
 	if !own {
 		w.setDeadline(deadline)
 	}

@@ -6,6 +6,7 @@
 package packed
 
 import (
+	"encoding/binary"
 	"iter"
 	"slices"
 	"sort"
@@ -27,9 +28,32 @@ type List[S comparable] struct {
 
 // A branch leads to the leaf for the names that begin at from. The first branch begins at "".
 type branch[S comparable] struct {
-	from   string
+	from   start
 	number uint32
 	*leaf[S]
+}
+
+// A start is the first name of a branch. It repeats its first bytes as numbers, so most comparisons read no other
+// memory.
+type start struct {
+	head [2]uint64
+	name string
+}
+
+func startAt(name string) start {
+	var b [16]byte
+	copy(b[:], name)
+	return start{[2]uint64{binary.BigEndian.Uint64(b[:8]), binary.BigEndian.Uint64(b[8:])}, name}
+}
+
+func (s *start) before(other *start) bool {
+	switch {
+	case s.head[0] != other.head[0]:
+		return s.head[0] < other.head[0]
+	case s.head[1] != other.head[1]:
+		return s.head[1] < other.head[1]
+	}
+	return s.name < other.name
 }
 
 // A Table finds rows by name and by ID. S is the type of the values that many rows have in common.
@@ -43,7 +67,7 @@ type Table[S comparable] struct {
 // New returns an empty table.
 func New[S comparable]() *Table[S] {
 	t := &Table[S]{leaves: []*leaf[S]{nil}}
-	t.tree = btree.NewG(32, func(a, b branch[S]) bool { return a.from < b.from })
+	t.tree = btree.NewG(32, func(a, b branch[S]) bool { return a.from.before(&b.from) })
 	t.store(t.newBranch(""), nil)
 	return t
 }
@@ -55,7 +79,7 @@ func (s List[S]) Len() int { return s.count }
 func (s List[S]) Clone() List[S] { return List[S]{s.tree.Clone(), s.count} }
 
 func (s List[S]) branchOf(name string) (found branch[S]) {
-	s.tree.DescendLessOrEqual(branch[S]{from: name}, func(b branch[S]) bool {
+	s.tree.DescendLessOrEqual(branch[S]{from: startAt(name)}, func(b branch[S]) bool {
 		found = b
 		return false
 	})
@@ -172,7 +196,7 @@ func (t *Table[S]) Delete(name string) (old Row[S], found bool) {
 		return old, true
 	}
 	left := slices.Concat(b.unpack(0, from), b.unpack(to, len(b.data)))
-	if len(left) < leastRows && b.from != "" {
+	if len(left) < leastRows && b.from.name != "" {
 		t.tree.Delete(b)
 		t.leaves[b.number], t.free = nil, append(t.free, b.number)
 		b = t.branchOf(name)
@@ -220,7 +244,7 @@ func (t *Table[S]) setLeaf(b branch[S], l *leaf[S]) {
 }
 
 func (t *Table[S]) newBranch(from string) branch[S] {
-	b := branch[S]{from: strings.Clone(from), number: uint32(len(t.leaves))}
+	b := branch[S]{from: startAt(strings.Clone(from)), number: uint32(len(t.leaves))}
 	if last := len(t.free) - 1; last >= 0 {
 		b.number, t.free = t.free[last], t.free[:last]
 	} else {

@@ -116,7 +116,11 @@ func (c *call) advance(committed bool) {
 }
 
 // Successors returns the transactions that are prepared after the holder, in their order.
-func Successors(l *ledger.Ledger) (ids []protocol.ID) {
+func Successors(l *ledger.Ledger) []protocol.ID {
+	if l.Count(ledger.RecordSuccessor) == 0 { // as nearly always, and the loop allocates
+		return nil
+	}
+	var ids []protocol.ID
 	for _, lock := range l.Scan(successorPrefix, "") {
 		ids = append(ids, protocol.ID(lock))
 	}
