@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
@@ -79,14 +80,20 @@ func (e *applyEvents) Encoded(err error) {
 
 // ExplainQuery marks the error if another voter may answer the query.
 func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err, cause error) error {
-	m, operations := (*member)(e), []string{typedef.Operation(q)}
-	if o := m.advisor().OfferForRows(cause, operations); o != nil {
-		return &elsewhereError{err, m, o}
-	}
-	if o := m.advisor().OfferFor(s, operations, 0, cause); o != nil {
+	m := (*member)(e)
+	if o := offerForQuery(m.advisor(), s, q, cause); o != nil {
 		return &elsewhereError{err, m, o}
 	}
 	return err
+}
+
+// offerForQuery returns the voters that may answer a query which has failed here, or nil.
+func offerForQuery(a handover.Advisor, s *rsm.State, q []byte, cause error) *handover.Offer {
+	operations := []string{typedef.Operation(q)}
+	if o := a.OfferForRows(cause, operations); o != nil {
+		return o
+	}
+	return a.OfferFor(s, operations, 0, cause)
 }
 
 func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark) {

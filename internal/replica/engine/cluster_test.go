@@ -23,8 +23,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -497,11 +497,12 @@ func (m *member) applierHas(index uint64) (has bool) {
 // Query answers a linearizable query from this node's member, which must lead.
 func (h *Calls) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, error) {
 	for {
-		grant, err := h.awaitGrant(ctx, g, reads.Query)
+		query := typedef.ReadQuery(q)
+		grant, err := workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.GrantFor(g, query, done) })
 		if err != nil {
 			return nil, err
 		}
-		result, _, err := h.QueryGranted(h.AfterGrant(ctx, &grant), &grant, typedef.ReadQuery(q))
+		result, _, err := h.QueryGranted(h.AfterGrant(ctx, &grant), &grant, query)
 		if h.Holds(ctx, grant) {
 			return result, err
 		}

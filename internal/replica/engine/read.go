@@ -24,6 +24,9 @@ func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g,
 
 // GrantFor is Grant for a query that is known. If the fleet asks it for its own upkeep, it does not postpone the end of an unused group.
 func (h *Calls) GrantFor(g ident.GroupID, query typedef.Query, done func(ReadGrant, error)) {
+	if query.Kind == typedef.PlainQuery && h.grantAsRecord(g, done) {
+		return
+	}
 	kind := reads.Query
 	switch query.Purpose {
 	case typedef.ForUpkeep, typedef.ForVisit:
@@ -97,11 +100,20 @@ func (h *Calls) Holds(ctx context.Context, g ReadGrant) bool {
 }
 
 // QueryGranted computes the answer of a query that has a ReadGrant. If expired is true, the answer may be given only if the grant Holds.
+// If a record has given the grant but cannot answer, QueryGranted loads the member and replaces the grant.
 //
 // It asks the very member that gave the grant, which saves two lookups in a table that all queries share.
 func (h *Calls) QueryGranted(
 	ctx context.Context, g *ReadGrant, q typedef.Query,
 ) (result []byte, expired bool, err error) {
+	if g.Record != nil {
+		if result, ok, err := h.queryRecord(ctx, g, q); ok {
+			return result, false, err
+		}
+		if *g, err = h.awaitGrant(ctx, g.Group, reads.Query); err != nil {
+			return nil, false, err
+		}
+	}
 	if result, err = queryOf(ctx, grantor(*g), q); errors.Is(err, applier.ErrUnloaded) {
 		return nil, false, ErrLeaseOver
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -49,6 +50,10 @@ func (h *loader) connectRecords() {
 				h.directory.reportUnloaded(g, u)
 			}
 		},
+		Polls: records.Polls{Exec: h.exec, Send: func(to ident.NodeID, g ident.GroupID, msg consensus.Message) {
+			encode := func(dst []byte) []byte { return routes.AppendMessage(dst, g, &msg) }
+			_ = h.config.Transport.Send(to, encode) // the poll then asks others, or fails
+		}},
 	}
 }
 

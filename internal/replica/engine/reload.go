@@ -432,12 +432,14 @@ type MemberCounts struct {
 	Bytes                   int64         // about how much memory those in memory need
 	Loads                   int64         // how many members were loaded again since the start
 	LoadTime                time.Duration // how long that took altogether
+	RecordQueries           int64         // how many queries were answered without a load, see read_record.go
 	Tails                   int64         // how many unloaded members of objects have a few entries behind their snapshots
 }
 
 // MemberCounts counts the members of this node.
 func (h *Reports) MemberCounts() MemberCounts {
 	c := MemberCounts{Bytes: h.memberBytes(), Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
+	c.RecordQueries = h.loader.recordQueries.Load()
 	c.Tails, _ = h.members.Tails()
 	v := h.members.View()
 	defer v.Close()

@@ -64,8 +64,8 @@ func (h *Host) Obsolete(b []byte) bool {
 // sortedMessages has memory for received messages, by event loop.
 var sortedMessages = sync.Pool{New: func() any { return new([][]inMessage) }}
 
-// Messages receives consensus messages from another node. It does not block. The bodies are in memory, which may be reused as soon as
-// Messages and the users that it adds have released it.
+// Messages receives consensus messages from another node. It does not block, and may overwrite the list. The bodies are
+// in memory, which may be reused as soon as Messages and the users that it adds have released it.
 func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory *bufpool.Buffer) {
 	if slices.ContainsFunc(bodies, routes.FromLeader) && h.Health.peers.HeardLeader(from, boot, h.exec.Monotonic()) {
 		h.Health.behind.LookAgain()
@@ -77,11 +77,12 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 	}
 	perLoop := *sorted
 	var unloaded [][]byte // messages for members that are unloaded
+	bodies = slices.DeleteFunc(bodies, func(b []byte) bool {
+		return len(b) < messageHeader ||
+			h.loader.records.Polls.Step(from, ident.GroupID(binary.LittleEndian.Uint64(b)), b[messageHeader:])
+	})
 	v := h.members.View()
 	for _, b := range bodies {
-		if len(b) < messageHeader {
-			continue
-		}
 		g := ident.GroupID(binary.LittleEndian.Uint64(b))
 		if h.config.Retired.Has(g) {
 			continue

@@ -62,7 +62,7 @@ func (m *member) reportDropped(p *queue.Proposal) {
 
 // AfterGrant returns the context for a query that has a grant. It tells the slow log and the trace how long the query has waited.
 func (h *Calls) AfterGrant(ctx context.Context, g *ReadGrant) context.Context {
-	if g.Member == nil || grantor(*g).spec.Group.IsCatalog() {
+	if g.Record == nil && (g.Member == nil || grantor(*g).spec.Group.IsCatalog()) {
 		return ctx
 	}
 	r, w := h.Timing(), &g.Waits

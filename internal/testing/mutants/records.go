@@ -21,6 +21,22 @@ var recordMutants = []Mutant{
 		CaughtBy: simulatedRecords,
 	},
 	{
+		Name: "record-answers-a-query-without-a-quorum", Hazard: 293, File: "internal/replica/engine/records/polls.go",
+		Old: "p.done(false) })", New: "p.done(true) })",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard293_",
+	},
+	{
+		Name: "record-answers-a-query-without-its-tail", Hazard: 293, File: "internal/replica/engine/read_record.go",
+		Old: "a.LoadCopy(small, u.Index)", New: "a.LoadCopy(small, small.Index)",
+		CaughtBy: simulatedRecords,
+	},
+	{
+		Name: "poll-counts-an-earlier-round", Hazard: 293, File: "consensus/poll.go",
+		Level: ByTest, Why: "the late answer must arrive during the next poll, after another member was elected",
+		Old: "m.Context != p.Round", New: "m.Context > p.Round",
+		CaughtBy: "./consensus -run ^TestHazard293_",
+	},
+	{
 		Name: "record-forgets-the-vote-of-its-core", Hazard: 293, File: "internal/replica/engine/unload.go",
 		Old: "Vote: m.core.HardState().Vote, LastTerm", New: "LastTerm",
 		CaughtBy: simulatedRecords,

@@ -52,7 +52,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "unloaded-leader-needs-no-quorum", Hazard: 71, File: "internal/replica/engine/status.go", Level: ByTest,
-		Old: "if h.health.peers.Tally(voters).Quorum() {", New: "if true || h.health.peers.Tally(voters).Quorum() {",
+		Old: "info.LacksQuorum = !h.health.peers.Tally(voters).Quorum()", New: "_ = voters",
 		Why:      "only an operator who recovers groups looks at it before somebody calls the group",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard71_AnUnloadedLeader",
 	},

@@ -428,7 +428,8 @@ func (c *client) read(q *query) {
 		committed, core := q.g.committed, n.host.Core(q.g.id)
 		quiet, atOnce := core != nil && core.Quiet(), true
 		defer func() { atOnce = false }()
-		n.host.Calls.Grant(q.g.id, func(grant engine.ReadGrant, err error) {
+		look := typedef.ReadQuery(w.lookQuery())
+		n.host.Calls.GrantFor(q.g.id, look, func(grant engine.ReadGrant, err error) {
 			if grant.LeaseUntil != 0 && grant.Index < committed {
 				w.violate(Fresh, "group %d: node %d grants a query at %d under a lease, and %d was committed before", q.g.id, n.id, grant.Index, committed)
 			}
@@ -452,7 +453,7 @@ func (c *client) read(q *query) {
 			}
 			w.at(w.now+w.random.Int64N(int64(pause)), n, func() {
 				n.process.Go(func() {
-					b, err := n.host.Calls.QueryLocal(context.Background(), q.g.id, typedef.ReadQuery(w.lookQuery()))
+					b, err := n.queryGranted(q.g.id, &grant, look)
 					holds := err == nil && n.host.Calls.Holds(context.Background(), grant)
 					w.at(w.now+w.about(50*time.Microsecond), n, func() {
 						if !holds {
@@ -461,6 +462,9 @@ func (c *client) read(q *query) {
 						}
 						if grant.LeaseUntil != 0 {
 							w.result.Counts["lease reads"]++
+						}
+						if grant.Record != nil {
+							w.result.Counts["reads of records"]++
 						}
 						answer(func() {
 							if !q.done {
@@ -474,6 +478,15 @@ func (c *client) read(q *query) {
 			})
 		})
 	})
+}
+
+// queryGranted answers from the record that has given a grant, or else from whichever member the node has by now.
+func (n *node) queryGranted(g ident.GroupID, grant *engine.ReadGrant, q typedef.Query) ([]byte, error) {
+	if grant.Record == nil {
+		return n.host.Calls.QueryLocal(context.Background(), g, q)
+	}
+	b, _, err := n.host.Calls.QueryGranted(context.Background(), grant, q)
+	return b, err
 }
 
 // followerRead asks the leader for a read index and reads on another member.

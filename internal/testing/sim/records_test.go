@@ -11,7 +11,7 @@ import (
 func TestHazard293_MostReplicasAreRecords(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	reached := []string{"entries of records", "votes of records", "upgrades"}
+	reached := []string{"entries of records", "votes of records", "reads of records", "upgrades"}
 	holdUntil(t, tuning.Runs[uint64](12, 100), reached, func(seed uint64) Plan {
 		return shortPlan(firstRecordSeed + 5*seed%(firstLargeSeed-firstRecordSeed))
 	})

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
@@ -17,19 +18,30 @@ import (
 )
 
 // Restore has the apply worker load the newest snapshot, or a new machine.
-func (a *Applier) Restore() { a.enqueue(task{restore: func() error { return a.restore(nil) }}) }
+func (a *Applier) Restore() { a.enqueue(task{restore: func() error { return a.restore(nil, true) }}) }
 
 // Load restores a member that nobody else knows yet, on the caller's goroutine, and applies its log up to last. It leaves out the log of an
 // object if onlyMachines is true. small, which may be nil, is the snapshot with which Begin was called.
-func (a *Applier) Load(owner watchdog.Owner, small *durable.SmallSnapshot, last uint64, onlyMachines bool) (err error) {
+func (a *Applier) Load(owner watchdog.Owner, small *durable.SmallSnapshot, last uint64, onlyMachines bool) error {
+	return a.load(owner, func() error { return a.restore(small, true) }, last, onlyMachines)
+}
+
+func (a *Applier) load(owner watchdog.Owner, restore func() error, last uint64, onlyMachines bool) (err error) {
 	a.node.Calls.Run(a.spec.Group, a.spec.Name, owner, func(slot *watchdog.Slot) {
 		a.guard.slot = slot
-		if err = a.applyTasks([]task{{restore: func() error { return a.restore(small) }}}); err == nil && !(onlyMachines && a.state.IsObject()) {
+		err = a.applyTasks([]task{{restore: restore}})
+		if err == nil && !(onlyMachines && a.state.IsObject()) {
 			err = a.replay(last)
 		}
 		a.guard.slot = nil
 	})
 	return err
+}
+
+// LoadCopy is Load for an applier that only answers queries, while the member itself may be loaded too. It fails if the
+// rows are on disk, since they belong to the member.
+func (a *Applier) LoadCopy(small *durable.SmallSnapshot, last uint64) error {
+	return a.load(OnStuck(nil), func() error { return a.restore(small, false) }, last, false)
 }
 
 // replay applies the log behind the snapshot again, up to an index that was applied before the member was unloaded.
@@ -51,13 +63,17 @@ func (a *Applier) replay(last uint64) error {
 }
 
 // restore loads the member's newest snapshot. Before the first one, the machine is new. It runs while machineMu is held.
-func (a *Applier) restore(small *durable.SmallSnapshot) (err error) {
+func (a *Applier) restore(small *durable.SmallSnapshot, ownsRows bool) (err error) {
 	loading := small != nil // then Begin has had the same snapshot, and the caller of Load adopts the settings
 	s, found := store.Snapshot{}, true
 	if loading {
 		s = small.Snapshot
 		a.guard.slot.Set(watchdog.Restore, nil, 0)
-		if err := a.state.RestoreStored(&small.Body, s.Index, a.node.Disk.Rows.Opener(a.spec.Key(), s, false)); err != nil {
+		var open rows.Opener
+		if ownsRows {
+			open = a.node.Disk.Rows.Opener(a.spec.Key(), s, false)
+		}
+		if err := a.state.RestoreStored(&small.Body, s.Index, open); err != nil {
 			return fmt.Errorf("snapshot at %d: %w", s.Index, err)
 		}
 	} else {

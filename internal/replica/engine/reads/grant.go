@@ -2,6 +2,9 @@ package reads
 
 import (
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
 
 // A Grant allows one linearizable query to be answered from the local state. Ask engine.Calls.Holds after the answer is
@@ -14,6 +17,9 @@ type Grant struct {
 	Member     any // that gave the grant
 	Term       uint64
 	Waits      Waits
+	// Record is set instead of Member if the leader of Group has given the grant without being loaded.
+	Record *residency.Unloaded
+	Group  ident.GroupID
 }
 
 // Kind says what a read waits for, once a majority has confirmed the leader.

@@ -45,6 +45,8 @@ type Node struct {
 	Go     func(func())
 	OnLoop func(Folded)
 
+	Polls Polls
+
 	budget atomic.Int64 // bytes of memory for the tails
 
 	mu       sync.Mutex

@@ -16,7 +16,8 @@ import (
 // the node loads no more. usage.go deals with members that cannot be unloaded.
 //
 // If far more groups are in use than fit, most members would be displaced before their next call, and only displace others and busy the garbage collector until
-// then. So while the node churns, a member stays only if it came back soon: fewer others have left meanwhile than fit. This is 2Q.
+// then. So while the node churns, a member stays only if it came back soon: the others that have left meanwhile
+// would fill less than half of the memory. This is 2Q.
 
 // Memory keeps the members of a node within their bound. Its exported fields do not change once it is used.
 type Memory struct {
@@ -190,8 +191,10 @@ func (b *Memory) Shortage() (Shortage, bool) {
 // UnloadedEarly counts the members that were unloaded before their time, to make room. It wraps around.
 func (b *Memory) UnloadedEarly() uint32 { return b.left.Load() }
 
-// CameBackSoon reports whether fewer members have left since this one than fit.
-func (b *Memory) CameBackSoon(u *Unloaded) bool { return int64(b.left.Load()-u.LeftAt) < b.capacity() }
+// CameBackSoon reports whether fewer members have left since this one than fill half of the memory.
+func (b *Memory) CameBackSoon(u *Unloaded) bool {
+	return 2*int64(b.left.Load()-u.LeftAt) < b.capacity()
+}
 
 // Lags says that unloading does not keep up, until a monotonic time.
 func (b *Memory) Lags(until int64) { b.lagged.Store(until) }

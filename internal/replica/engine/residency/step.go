@@ -173,3 +173,26 @@ func (t *Table) GiveUpOutlook(g ident.GroupID, index uint64, now int64) bool {
 	}
 	return waits
 }
+
+// BeginPoll gives a new round to a record that leads an idle group, and returns it, see consensus.Poll. It returns nil
+// for any other member, for one that came back soon, and if admit refuses it. admit runs while the table is locked.
+//
+// For memory, the poll counts as a load that ends at once. So the member is loaded if another call follows soon.
+func (t *Table) BeginPoll(g ident.GroupID, memory *Memory, admit func(*Unloaded) bool) *Unloaded {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	row := t.unloaded.row(g)
+	if row == nil || row.stage != OnDisk || row.Open > 0 || row.Work != NoWork {
+		return nil
+	}
+	u := new(t.unloaded.member(row))
+	c := u.Common
+	if !c.Leads() || !c.Follows || c.LastTerm != c.Term || c.Changing || memory.CameBackSoon(u) || !admit(u) {
+		return nil
+	}
+	memory.LeftEarly()
+	row.Round++
+	row.LeftAt = memory.UnloadedEarly()
+	u.Numbers = row.Numbers
+	return u
+}

@@ -96,11 +96,11 @@ func (c *Common) Leads() bool { return c.Leader == consensus.MemberID(c.Member) 
 // Serves reports whether the member leads a group that has not ended.
 func (c *Common) Serves() bool { return c.Leads() && c.Sealed != lifecycle.EndedSeal }
 
-// AppendVoters appends the voters of the configuration. Only their nodes are known.
+// AppendVoters appends the voters of the configuration.
 func (u *Unloaded) AppendVoters(voters []consensus.Member) []consensus.Member {
-	for node, votes := range u.AllNodes() {
-		if votes {
-			voters = append(voters, consensus.Member{Node: uint64(node)})
+	for n := u.Nodes; n != ""; n = n[nodeBytes:] {
+		if n[nodeBytes-1] == 1 {
+			voters = append(voters, consensus.Member{ID: n.firstMember(), Node: uint64(n.first())})
 		}
 	}
 	return voters
@@ -137,6 +137,10 @@ func appendNode(b []byte, m consensus.Member, votes bool) []byte {
 }
 
 func (n Nodes) first() ident.NodeID { return ident.NodeID(binary.LittleEndian.Uint64([]byte(n[:8]))) }
+
+func (n Nodes) firstMember() consensus.MemberID {
+	return consensus.MemberID(binary.LittleEndian.Uint64([]byte(n[8:16])))
+}
 
 // HasVoter reports whether a member votes, and is on a node.
 func (n Nodes) HasVoter(id consensus.MemberID, node ident.NodeID) bool {

@@ -1,0 +1,125 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+// While a node churns, most leaders would be unloaded again right after a query. Such a leader stays a record instead.
+// A poll confirms that it leads, and the caller's goroutine answers from a copy of the state, which it then drops. If
+// anything is unusual, the query loads the member after all.
+
+// grantAsRecord is grant for a leader that stays a record. It returns false, and does nothing, for any other member.
+func (h *Calls) grantAsRecord(g ident.GroupID, done func(ReadGrant, error)) bool {
+	health := h.loader.health
+	if !h.memory.Churns() || health.stalled.Load() || h.closed.Load() || h.failed.Load() || h.config.Retired.Has(g) {
+		return false
+	}
+	u := h.members.BeginPoll(g, &h.memory, func(u *residency.Unloaded) bool {
+		c := u.Common // a query is a use that postpones RemoveAfter, and it gets a lease for the next ones
+		return c.RemoveAfter == 0 && !c.Leases && h.hooks[c.Type] == nil
+	})
+	if u == nil {
+		return false
+	}
+	began := h.exec.Monotonic()
+	h.loader.records.Polls.Begin(g, u, func(confirmed bool) {
+		now := h.exec.Monotonic()
+		if !confirmed {
+			h.grant(g, reads.Query, reads.AfterWaiting(now-began, done))
+			return
+		}
+		waits := reads.Waits{At: now, Quorum: time.Duration(now - began)}
+		done(ReadGrant{Index: u.Index, Term: u.Common.Term, Record: u, Group: g, Waits: waits}, nil)
+	})
+	return true
+}
+
+// queryRecord answers a query that a record has granted. It returns false if only the member can answer.
+func (h *Calls) queryRecord(ctx context.Context, g *ReadGrant, q typedef.Query) (result []byte, ok bool, err error) {
+	began := scheduler.Elapsed(h.exec)
+	c := h.copyState(g.Group, g.Record)
+	if c == nil {
+		return nil, false, nil
+	}
+	result, err = c.applier.Queries.Query(h.Waited(ctx, timing.Queue, began), q)
+	if c.needsMember || c.applier.Ledger().Dormant {
+		return nil, false, nil
+	}
+	h.loader.recordQueries.Add(1)
+	return result, true, err
+}
+
+// A stateCopy has the state of a record for one query. Nobody else knows it, so it ignores the events of its applier.
+type stateCopy struct {
+	calls       *Calls
+	record      durable.Record
+	term        uint64
+	voters      []byte // the encoded configuration of the snapshot
+	needsMember bool
+	disk        durable.Member
+	applier     applier.Applier
+}
+
+// copyState returns nil if the member must be loaded, which also reports any damage.
+func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded) *stateCopy {
+	r, err := h.directory.recordOf(g, u)
+	if err != nil || r.Fenced != 0 || r.Differs != nil || h.types[r.Type] == nil || h.loader.checkAside(g) != nil {
+		return nil
+	}
+	config, err := h.loader.decodeConfig(r.Config)
+	small := h.disk.OpenSmall(r.Key())
+	if err != nil || small == nil || small.Index > u.Index || small.ConfigIndex != u.ConfigIndex {
+		return nil
+	}
+	c := &stateCopy{calls: h, record: r, term: u.Common.Term, voters: small.Config}
+	spec, a := &c.record.Spec, &c.applier
+	c.disk.Init(&h.disk, spec, &c.record)
+	a.Init(&h.appliers, c, spec, &c.disk, h.types[r.Type], nil)
+	a.Begin(config, consensus.SnapshotMeta{Index: small.Index, Term: small.Term})
+	if a.LoadCopy(small, u.Index) != nil || c.needsMember || !a.IsObject() || a.Ledger().ReadsWait {
+		return nil
+	}
+	return c
+}
+
+func (c *stateCopy) Applied(uint64)                  {}
+func (c *stateCopy) Failed(error)                    { c.needsMember = true }
+func (c *stateCopy) SettingsChanged()                {}
+func (c *stateCopy) LifeChanged()                    {}
+func (c *stateCopy) PolicyChanged()                  {}
+func (c *stateCopy) Summed(_, _ uint64)              {}
+func (c *stateCopy) Saved(consensus.SnapshotMeta)    {}
+func (c *stateCopy) Encoded(error)                   {}
+func (c *stateCopy) Failure() error                  { return nil }
+func (c *stateCopy) Used(*rsm.State)                 {}
+func (c *stateCopy) Resting(uint64) durable.IdleMark { return durable.IdleMark{} }
+
+// ExplainQuery leaves an error to the member if that may do something about it: hand over to another build, or update
+// the object's tables for this one.
+func (c *stateCopy) ExplainQuery(s *rsm.State, q []byte, err, cause error) error {
+	h := c.calls
+	config, malformed := consensus.DecodeConfiguration(c.voters)
+	advisor := handover.Advisor{
+		Group: builds.Group{Nodes: &h.versions.Nodes, Spec: &c.record.Spec, Config: &config},
+		Term:  c.term, Past: new(handover.Handover), Host: h.loader.health, Exec: h.exec,
+	}
+	needsUpkeep := errors.Is(cause, group.ErrIndexNotReady)
+	c.needsMember = malformed != nil || needsUpkeep || offerForQuery(advisor, s, q, cause) != nil
+	return err
+}

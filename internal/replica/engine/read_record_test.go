@@ -1,0 +1,71 @@
+package engine
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+)
+
+// ask queries the object at a node as if many other groups had been called since its last call.
+func (o *sleepyObject) ask(id ident.NodeID) ([]byte, error) {
+	o.host(id).memory.LeftEarly()
+	ctx, cancel := context.WithTimeout(o.t.Context(), 5*time.Second)
+	defer cancel()
+	return o.host(id).Calls.Query(ctx, g1, behavingCommand("get").Body)
+}
+
+func (o *sleepyObject) wantAnswer(id ident.NodeID) {
+	o.t.Helper()
+	if b, err := o.ask(id); err != nil || int(b[0]) != o.sum {
+		o.t.Fatalf("the query returns %v, %v, want %d", b, err, o.sum)
+	}
+}
+
+func TestARecordAnswersQueriesWhileItsNodeChurns(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newCrampedObject(t)
+		for range 3 { // with and without a tail
+			o.growTails("step")
+			o.withoutLoads(func() { o.wantAnswer(1) }, 1, 2, 3)
+		}
+		for _, silent := range []ident.NodeID{2, 3} { // one of them is the only one to be asked at first
+			o.withoutLoads(func() {
+				o.wantAnswer(1)
+				o.cutOff(silent, true)
+				o.wantAnswer(1)
+				o.cutOff(silent, false)
+			}, 1)
+		}
+		if answered := o.counts(1).RecordQueries; answered != 7 {
+			t.Errorf("the record has answered %d queries", answered)
+		}
+
+		loads := o.counts(1).Loads
+		if _, err := o.host(1).Calls.Query(t.Context(), g1, behavingCommand("get").Body); err != nil {
+			t.Fatal(err)
+		}
+		if o.counts(1).Loads == loads {
+			t.Error("an object that is queried again at once is not loaded")
+		}
+	})
+}
+
+func TestHazard293_ARecordThatWasDeposedAnswersNoQuery(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newCrampedObject(t)
+		o.growTails("step")
+		o.wantAnswer(1)
+		o.cutOff(1, true)
+		o.eventually("node 2 leads", func() bool {
+			o.host(2).Lifecycle.Campaign(g1)
+			info, _ := o.host(2).Directory.Info(g1)
+			return info.Leader == 2
+		})
+		o.commandAt(2, g1, behavingCommand("step"))
+		if b, err := o.ask(1); err == nil {
+			t.Errorf("the former leader answers %v, and the object has %d", b, o.sum+1)
+		}
+	})
+}
