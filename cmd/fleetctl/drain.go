@@ -48,7 +48,6 @@ func newNodeDrain(a *app) *cobra.Command {
 				return err
 			}
 			a.notePause(ctx)
-			a.noteShortDrain(ctx, node)
 			if noWait {
 				return a.say(map[string]any{"done": "drain", "node": node, "waited": false}, "node %s is draining", node)
 			}
@@ -75,13 +74,6 @@ func newNodeDrain(a *app) *cobra.Command {
 func (a *app) notePause(ctx context.Context) {
 	if b, err := a.balance(ctx); err == nil && b.Pause != nil {
 		fmt.Fprintln(a.errs, quote.Line("note: moves are "+pausedBy(b.Pause)+"; its members stay until fleetctl balance resume"))
-	}
-}
-
-// noteShortDrain warns if the fleet cannot record that the drain lasts.
-func (a *app) noteShortDrain(ctx context.Context, node string) {
-	if d, err := ask(ctx, a, api.NodeDetail, api.About{Node: node}); err == nil && !d.Drained && d.State != view.StateActive {
-		fmt.Fprintln(a.errs, "note: until all nodes are upgraded from release 3, a restart of the node ends its drain; repeat it then")
 	}
 }
 

@@ -28,6 +28,7 @@ func (f *Fleet) memberCounts() (sum engine.MemberCounts) {
 	for _, n := range f.nodes {
 		c := n.host.Reports.MemberCounts()
 		sum.Loads, sum.Tails, sum.Unloaded = sum.Loads+c.Loads, sum.Tails+c.Tails, sum.Unloaded+c.Unloaded
+		sum.RecordQueries += c.RecordQueries
 	}
 	return sum
 }

@@ -89,6 +89,7 @@ func (c *Codec) EncodeWithin(limit int, v any) ([]byte, error) {
 	defer scratches.Put(scratch)
 	e := encoder{b: scratch[:0], narrow: c.narrow, rounds: c.rounds, repeatsUpTo: limit}
 	err := e.encode(c.layout, value)
+	defer clear(scratch[:min(len(e.b), scratchSize)]) // an erase could not reach it
 	if err == nil && c.writesFormer && len(e.b) > limit {
 		e = encoder{narrow: c.narrow, rounds: c.rounds, refused: make(map[*formerName]bool)}
 		err = e.encode(c.layout, value)

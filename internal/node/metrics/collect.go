@@ -54,7 +54,8 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 }
 
 var (
-	unloadedEarly     = describe("raftfleet_member_early_unloads_total", "Members that were unloaded from memory early to make room for others.")
+	unloadedEarly = describe("raftfleet_member_early_unloads_total",
+		"Members that were unloaded early, or not loaded for a query, to make room for others.")
 	buildInfo         = describe("raftfleet_build_info", "Always 1. The label is the version of raftfleet that the node runs.", "version")
 	logSyncs          = describe("raftfleet_log_sync_duration_seconds", "Time spent writing and syncing the node's log, which all its groups share.")
 	logWritten        = describe("raftfleet_log_written_bytes_total", "Bytes written to the node's log.")

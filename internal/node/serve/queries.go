@@ -114,7 +114,12 @@ func (q *routedQueries) ask(g ident.GroupID, caller cancellation.Caller, query t
 		q.server.Calls.Try(g, query, j.caller.Left, timing.TraceOf(caller.Context), done)
 		return
 	}
-	q.server.Calls.GrantFor(g, query, func(grant engine.ReadGrant, err error) {
+	q.server.Calls.GrantFor(g, query, q.whenGranted(j))
+}
+
+// whenGranted returns the function that passes a query to a worker once it has its grant.
+func (q *routedQueries) whenGranted(j *queryJob) func(engine.ReadGrant, error) {
+	return func(grant engine.ReadGrant, err error) {
 		if err != nil {
 			j.reply(answer(nil, err))
 			return
@@ -125,7 +130,7 @@ func (q *routedQueries) ask(g ident.GroupID, caller cancellation.Caller, query t
 		default:
 			j.reply(rpc.AnswerFor(group.ErrOverloaded))
 		}
-	})
+	}
 }
 
 func (q *routedQueries) answer(j *queryJob, substitute watchdog.Substitute) {
@@ -134,7 +139,12 @@ func (q *routedQueries) answer(j *queryJob, substitute watchdog.Substitute) {
 		j.reply(answerUnlessLeft(nil, err))
 		return
 	}
-	body, err := protocol.EncodeQueryResult(s.Calls.QueryOnWorker(s.Calls.AfterGrant(&j.caller, &j.grant), j.group, j.query, substitute))
+	result, err := s.Calls.QueryOnWorker(s.Calls.AfterGrant(&j.caller, &j.grant), j.group, &j.grant, j.query, substitute)
+	if err == engine.ErrNeedsMember {
+		s.Calls.Grant(j.group, q.whenGranted(j))
+		return
+	}
+	body, err := protocol.EncodeQueryResult(result, err)
 	if !errors.Is(err, context.Canceled) && s.Calls.Expired(j.grant) {
 		s.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { // a worker must not wait for a quorum
 			if s.Calls.Holds(ctx, j.grant) {

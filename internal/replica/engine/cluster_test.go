@@ -23,6 +23,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
@@ -503,6 +504,12 @@ func (h *Calls) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, e
 			return nil, err
 		}
 		result, _, err := h.QueryGranted(h.AfterGrant(ctx, &grant), &grant, query)
+		if err == ErrNeedsMember {
+			if grant, err = h.awaitGrant(ctx, g, reads.Query); err != nil {
+				return nil, err
+			}
+			result, _, err = h.QueryGranted(ctx, &grant, query)
+		}
 		if h.Holds(ctx, grant) {
 			return result, err
 		}

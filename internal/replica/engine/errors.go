@@ -13,6 +13,8 @@ import (
 var (
 	// ErrNotLeader is returned when the member that was asked does not lead its group.
 	ErrNotLeader = errortable.ErrNotLeader
+	// ErrNeedsMember says that a record has given a grant, but cannot answer the query. Ask Calls.Grant for another one.
+	ErrNeedsMember = errors.New("the query needs a loaded member")
 	// ErrLeaseOver takes the place of the answer to a query for which Calls.Holds is false. The query can be repeated.
 	ErrLeaseOver = fmt.Errorf("the leader has changed while the query ran: %w", applier.ErrTransferring)
 	// ErrCommandNotDeployed and ErrTypeNotDeployed refuse what only some nodes know.

@@ -22,7 +22,8 @@ import (
 // before it returns.
 func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, reads.Query, done) }
 
-// GrantFor is Grant for a query that is known. If the fleet asks it for its own upkeep, it does not postpone the end of an unused group.
+// GrantFor is Grant for a query that is known, and a record may give it: see ErrNeedsMember.
+// If the fleet asks it for its own upkeep, it does not postpone the end of an unused group.
 func (h *Calls) GrantFor(g ident.GroupID, query typedef.Query, done func(ReadGrant, error)) {
 	if query.Kind == typedef.PlainQuery && h.grantAsRecord(g, done) {
 		return
@@ -100,19 +101,15 @@ func (h *Calls) Holds(ctx context.Context, g ReadGrant) bool {
 }
 
 // QueryGranted computes the answer of a query that has a ReadGrant. If expired is true, the answer may be given only if the grant Holds.
-// If a record has given the grant but cannot answer, QueryGranted loads the member and replaces the grant.
+// The error may be ErrNeedsMember.
 //
 // It asks the very member that gave the grant, which saves two lookups in a table that all queries share.
 func (h *Calls) QueryGranted(
 	ctx context.Context, g *ReadGrant, q typedef.Query,
 ) (result []byte, expired bool, err error) {
 	if g.Record != nil {
-		if result, ok, err := h.queryRecord(ctx, g, q); ok {
-			return result, false, err
-		}
-		if *g, err = h.awaitGrant(ctx, g.Group, reads.Query); err != nil {
-			return nil, false, err
-		}
+		result, err = h.queryRecord(ctx, g, q)
+		return result, false, err
 	}
 	if result, err = queryOf(ctx, grantor(*g), q); errors.Is(err, applier.ErrUnloaded) {
 		return nil, false, ErrLeaseOver

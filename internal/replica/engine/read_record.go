@@ -2,11 +2,9 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
@@ -18,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reads"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
 // While a node churns, most leaders would be unloaded again right after a query. Such a leader stays a record instead.
@@ -32,7 +31,8 @@ func (h *Calls) grantAsRecord(g ident.GroupID, done func(ReadGrant, error)) bool
 	}
 	u := h.members.BeginPoll(g, &h.memory, func(u *residency.Unloaded) bool {
 		c := u.Common // a query is a use that postpones RemoveAfter, and it gets a lease for the next ones
-		return c.RemoveAfter == 0 && !c.Leases && h.hooks[c.Type] == nil
+		hasRows := h.disk.Rows.Has(store.Key{Group: g, Member: c.Member})
+		return c.RemoveAfter == 0 && !c.Leases && h.hooks[c.Type] == nil && !hasRows
 	})
 	if u == nil {
 		return false
@@ -50,19 +50,19 @@ func (h *Calls) grantAsRecord(g ident.GroupID, done func(ReadGrant, error)) bool
 	return true
 }
 
-// queryRecord answers a query that a record has granted. It returns false if only the member can answer.
-func (h *Calls) queryRecord(ctx context.Context, g *ReadGrant, q typedef.Query) (result []byte, ok bool, err error) {
+// queryRecord answers a query that a record has granted, or returns ErrNeedsMember.
+func (h *Calls) queryRecord(ctx context.Context, g *ReadGrant, q typedef.Query) ([]byte, error) {
 	began := scheduler.Elapsed(h.exec)
 	c := h.copyState(g.Group, g.Record)
-	if c == nil {
-		return nil, false, nil
+	if c == nil || c.leaderHasWork() {
+		return nil, ErrNeedsMember
 	}
-	result, err = c.applier.Queries.Query(h.Waited(ctx, timing.Queue, began), q)
-	if c.needsMember || c.applier.Ledger().Dormant {
-		return nil, false, nil
+	result, err := c.applier.Queries.Query(h.Waited(ctx, timing.Queue, began), q)
+	if c.needsMember || c.keysNeedChecks() {
+		return nil, ErrNeedsMember
 	}
 	h.loader.recordQueries.Add(1)
-	return result, true, err
+	return result, err
 }
 
 // A stateCopy has the state of a record for one query. Nobody else knows it, so it ignores the events of its applier.
@@ -70,7 +70,7 @@ type stateCopy struct {
 	calls       *Calls
 	record      durable.Record
 	term        uint64
-	voters      []byte // the encoded configuration of the snapshot
+	config      consensus.Configuration // only the voters
 	needsMember bool
 	disk        durable.Member
 	applier     applier.Applier
@@ -87,16 +87,49 @@ func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded) *stateCopy {
 	if err != nil || small == nil || small.Index > u.Index || small.ConfigIndex != u.ConfigIndex {
 		return nil
 	}
-	c := &stateCopy{calls: h, record: r, term: u.Common.Term, voters: small.Config}
+	c := &stateCopy{calls: h, record: r, term: u.Common.Term}
+	c.config.Voters = u.AppendVoters(make([]consensus.Member, 0, 3))
 	spec, a := &c.record.Spec, &c.applier
 	c.disk.Init(&h.disk, spec, &c.record)
 	a.Init(&h.appliers, c, spec, &c.disk, h.types[r.Type], nil)
 	a.Begin(config, consensus.SnapshotMeta{Index: small.Index, Term: small.Term})
-	if a.LoadCopy(small, u.Index) != nil || c.needsMember || !a.IsObject() || a.Ledger().ReadsWait {
+	if a.LoadCopy(small, u.Index) != nil || c.needsMember || !a.IsObject() {
 		return nil
 	}
 	return c
 }
+
+func (c *stateCopy) builds() builds.Group {
+	return builds.Group{Nodes: &c.calls.versions.Nodes, Spec: &c.record.Spec, Config: &c.config}
+}
+
+// leaderHasWork reports whether a loaded leader would make the query wait, or would update the object for this build.
+func (c *stateCopy) leaderHasWork() bool {
+	a := &c.applier
+	leader := Info{Group: c.record.Group, OnlyVoter: len(c.config.Voters) == 1}
+	if l := a.Ledger(); l.ReadsWait || l.Dormant || c.calls.clock.isTooUnsure(&leader, a) {
+		return true
+	}
+	due, behind := a.NextTimer(), false
+	a.TryRead(func(s *rsm.State) { behind = s.TablesBehind(copyMembers{c.builds()}) })
+	return behind || due != 0 && due <= a.Time()
+}
+
+// keysNeedChecks reports whether the query has begun a check of the key functions that only a member can finish or
+// report.
+func (c *stateCopy) keysNeedChecks() (needed bool) {
+	c.applier.TryRead(func(s *rsm.State) {
+		unfinished, found := s.Object.KeyStatus()
+		needed = unfinished || found != nil
+	})
+	return needed
+}
+
+// copyMembers are the tables.Members of a stateCopy, which writes nothing.
+type copyMembers struct{ builds.Group }
+
+func (copyMembers) ShortOfMemory(int64) bool { return false }
+func (copyMembers) ShortOfSpace() bool       { return false }
 
 func (c *stateCopy) Applied(uint64)                  {}
 func (c *stateCopy) Failed(error)                    { c.needsMember = true }
@@ -110,16 +143,11 @@ func (c *stateCopy) Failure() error                  { return nil }
 func (c *stateCopy) Used(*rsm.State)                 {}
 func (c *stateCopy) Resting(uint64) durable.IdleMark { return durable.IdleMark{} }
 
-// ExplainQuery leaves an error to the member if that may do something about it: hand over to another build, or update
-// the object's tables for this one.
+// ExplainQuery leaves an error to the member if that may hand over to another build.
 func (c *stateCopy) ExplainQuery(s *rsm.State, q []byte, err, cause error) error {
-	h := c.calls
-	config, malformed := consensus.DecodeConfiguration(c.voters)
 	advisor := handover.Advisor{
-		Group: builds.Group{Nodes: &h.versions.Nodes, Spec: &c.record.Spec, Config: &config},
-		Term:  c.term, Past: new(handover.Handover), Host: h.loader.health, Exec: h.exec,
+		Group: c.builds(), Term: c.term, Past: new(handover.Handover), Host: c.calls.loader.health, Exec: c.calls.exec,
 	}
-	needsUpkeep := errors.Is(cause, group.ErrIndexNotReady)
-	c.needsMember = malformed != nil || needsUpkeep || offerForQuery(advisor, s, q, cause) != nil
+	c.needsMember = offerForQuery(advisor, s, q, cause) != nil
 	return err
 }

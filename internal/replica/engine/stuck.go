@@ -25,11 +25,18 @@ func (h *Reports) StuckCalls() []watchdog.Report { return h.calls.Stuck() }
 // StuckAfter returns HostConfig.StuckAfter. A query waits for a running command for at most that long.
 func (h *Calls) StuckAfter() time.Duration { return h.config.StuckAfter }
 
-// QueryOnWorker is QueryLocal at a leader, for a goroutine that other groups need too.
+// QueryOnWorker answers a query that has a grant, on a goroutine that other groups need too. The error may be
+// ErrNeedsMember.
 func (h *Calls) QueryOnWorker(
-	ctx context.Context, g ident.GroupID, q typedef.Query, s watchdog.Substitute,
+	ctx context.Context, g ident.GroupID, grant *ReadGrant, q typedef.Query, s watchdog.Substitute,
 ) (result []byte, err error) {
-	h.calls.Run(g, "", s, func(*watchdog.Slot) { result, err = h.QueryLocal(ctx, g, q) })
+	h.calls.Run(g, "", s, func(*watchdog.Slot) {
+		if grant.Record != nil {
+			result, err = h.queryRecord(ctx, grant, q)
+		} else {
+			result, err = h.QueryLocal(ctx, g, q)
+		}
+	})
 	return result, handOverFor(err)
 }
 

@@ -84,9 +84,12 @@ func (r *Router) seemsFree(name string) bool {
 	if c == nil || name == catalog.GroupName || len(c.Restores().Incomplete()) > 0 {
 		return false
 	}
+	if _, taken := c.Find(name); taken || r.lacksCatalogLeader() { // without the catalog, a search may still find it
+		return false
+	}
 	_, incomplete := r.checkComplete(c)
-	_, taken := c.Find(name)
-	return incomplete == nil && !taken
+	_, routed := r.Table.Get(name)
+	return incomplete == nil && !routed
 }
 
 // SessionCommand answers callstream.SessionCommand.

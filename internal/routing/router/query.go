@@ -168,19 +168,29 @@ func (r *Router) queryHere(
 	ctx context.Context, g ident.GroupID, query typedef.Query, deadline time.Time,
 ) ([]byte, error) {
 	var grant engine.ReadGrant
-	w := r.takeWaiter()
-	r.Calls.GrantFor(g, query, func(got engine.ReadGrant, err error) {
-		grant = got
-		w.done(nil, err)
-	})
-	if err := w.wait(ctx, r.Exec, deadline); err != nil {
-		return nil, err
+	var result []byte
+	expired, err := false, engine.ErrNeedsMember
+	for first := true; err == engine.ErrNeedsMember; first = false { // at most twice
+		w := r.takeWaiter()
+		granted := func(got engine.ReadGrant, err error) {
+			grant = got
+			w.done(nil, err)
+		}
+		if first {
+			r.Calls.GrantFor(g, query, granted)
+		} else {
+			r.Calls.Grant(g, granted)
+		}
+		if err := w.wait(ctx, r.Exec, deadline); err != nil {
+			return nil, err
+		}
+		refusal := w.err
+		r.putWaiter(w)
+		if refusal != nil {
+			return nil, refusal
+		}
+		result, expired, err = r.Calls.QueryGranted(r.Calls.AfterGrant(ctx, &grant), &grant, query)
 	}
-	err := w.err
-	if r.putWaiter(w); err != nil {
-		return nil, err
-	}
-	result, expired, err := r.Calls.QueryGranted(r.Calls.AfterGrant(ctx, &grant), &grant, query)
 	if !expired {
 		return result, err
 	}
