@@ -23,6 +23,10 @@ import (
 // A poll confirms that it leads, and the caller's goroutine answers from a copy of the state, which it then drops. If
 // anything is unusual, the query loads the member after all.
 
+// maxCopiedState is the largest snapshot that is copied for a query. With a larger one, a load costs little more, and a
+// member remembers its checks of the tables.
+const maxCopiedState = 4 << 10
+
 // grantAsRecord is grant for a leader that stays a record. It returns false, and does nothing, for any other member.
 func (h *Calls) grantAsRecord(g ident.GroupID, done func(ReadGrant, error)) bool {
 	health := h.loader.health
@@ -32,7 +36,7 @@ func (h *Calls) grantAsRecord(g ident.GroupID, done func(ReadGrant, error)) bool
 	u := h.members.BeginPoll(g, &h.memory, func(u *residency.Unloaded) bool {
 		c := u.Common // a query is a use that postpones RemoveAfter, and it gets a lease for the next ones
 		hasRows := h.disk.Rows.Has(store.Key{Group: g, Member: c.Member})
-		return c.RemoveAfter == 0 && !c.Leases && h.hooks[c.Type] == nil && !hasRows
+		return u.Size <= maxCopiedState && c.RemoveAfter == 0 && !c.Leases && h.hooks[c.Type] == nil && !hasRows
 	})
 	if u == nil {
 		return false

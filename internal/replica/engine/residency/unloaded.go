@@ -87,7 +87,12 @@ func CountTimers(n int64) uint16 { return uint16(min(n, math.MaxUint16)) }
 // Rested returns what the core sleeps on from.
 func (u *Unloaded) Rested() consensus.Rested {
 	c := u.Common
-	return consensus.Rested{Leader: c.Leader, Term: c.Term, Index: u.Index, Round: u.Round, LeaseOver: c.LeaseOver}
+	r := consensus.Rested{Leader: c.Leader, Term: c.Term, Index: u.Index, Round: u.Round, LeaseOver: c.LeaseOver}
+	if c.Follows && !c.Leads() && c.LastTerm != c.Term {
+		// It has answered heartbeats of a leader that has not caught it up yet. So none of that leader's messages is old.
+		r.Round = 0
+	}
+	return r
 }
 
 // Leads reports whether the member leads on if there is a quorum.
