@@ -317,8 +317,8 @@ func (t *callStream) call(c streamCall) {
 	if q.Options.Transaction {
 		timeout += callstream.DecisionTime
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, timeout)
-	defer cancel()
+	ctx := newLazyTimeout(c.ctx, time.Now().Add(timeout))
+	defer ctx.end()
 	a := t.answer(ctx, q)
 	if size := a.Size(); size > callstream.MaxAnswerBytes {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("a client takes %d bytes, and this result has %d: %w", callstream.MaxAnswerBytes, size, group.ErrResultLost))}

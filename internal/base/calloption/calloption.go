@@ -55,8 +55,15 @@ type Options struct {
 	Timeout time.Duration
 	// Token is the name of the token that the node has checked, see group.TokenName. It is never read from a client.
 	Token string
-	// Leader, unless it is nil, is set to the node that led the group when a query succeeded. Only a node sets it.
+	// Leader, unless it is nil, is set to the node that led the group when the call was answered. Only a node sets it.
 	Leader *ident.NodeID
+}
+
+// NoteLeader sets what Leader points to, if anything.
+func (o *Options) NoteLeader(node ident.NodeID) {
+	if o.Leader != nil {
+		*o.Leader = node
+	}
 }
 
 // OnDemand says how to create a group of a type.

@@ -42,24 +42,24 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 	var err error
 	var renew callstream.Renewal
 	q.Options.Token = httpapi.TokenOf(ctx)
+	leader := new(ident.NodeID)
 	switch q.Verb {
 	case callstream.Command:
 		if q.Options.Transaction {
 			a.Body, err = n.Transact(ctx, q)
 		} else {
+			q.Options.Leader = leader
 			a.Body, err = n.Caller.Command(ctx, q.Name, q.Body, optionsOf(q))
 		}
 	case callstream.Query:
-		q.Options.Leader = new(ident.NodeID)
+		q.Options.Leader = leader
 		a.Body, err = n.Caller.Query(ctx, q.Name, q.Body, optionsOf(q))
-		if a.Leader = *q.Options.Leader; err == nil && a.Leader != 0 {
-			return a // without another search for its route
-		}
 	case callstream.Open:
 		if a.Session, a.Count, err = n.OpenSession(ctx, q); err != nil {
 			err = notSent(err)
 		}
 	case callstream.SessionCommand:
+		q.Options.Leader = leader
 		a.Body, renew, err = n.SessionCommand(ctx, q)
 	default:
 		err = fmt.Errorf("node %s does not know request %d of the client: upgrade the node: %w", n.Name, q.Verb, group.ErrInvalidArgument)
@@ -74,7 +74,9 @@ func (n *Node) Answer(ctx context.Context, q *callstream.Request, rights httpapi
 			a.Failure.Settled, a.Failure.Retry = true, false
 		}
 	}
-	if route, ok := n.Router().Table.Get(q.Name); ok {
+	if *leader != 0 {
+		a.Leader = *leader
+	} else if route, ok := n.Router().Table.Get(q.Name); ok {
 		a.Leader = route.Leader
 	} else if err == nil || a.Failure != nil && a.Failure.Machine {
 		a.Leader = n.Router().LikelyLeader(q.Name)

@@ -102,6 +102,7 @@ func (r *Router) SessionCommand(
 		session: sessionUse{group: g, slot: foreignSlot}, created: q.Session.Created,
 	}
 	o := calloption.Options{Type: q.Options.Type, Group: q.Options.Group, OnDemand: q.Options.OnDemand}
+	o.Leader = q.Options.Leader
 	plan := attempts.Plan{Safeguard: attempts.ClientID, Creates: o.OnDemand != nil, Resumes: q.Proposed}
 	c.attempts = attempts.Begin(plan)
 	c.command.Body, c.command.ID, c.command.Slots = q.Body, id, int(q.Slots)

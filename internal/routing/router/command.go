@@ -159,6 +159,7 @@ func (c *commandCall) try(ctx context.Context, o *calloption.Options) decision {
 	if a.err != nil {
 		return c.failed(ctx, route, o, &a)
 	}
+	o.NoteLeader(route.Leader)
 	return c.answered(route, o, a.result)
 }
 

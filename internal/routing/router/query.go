@@ -73,9 +73,7 @@ func (r *Router) tryQuery(
 			last = nil
 			result, err = r.queryOnce(ctx, route, query, o, span, rounds, avoid.attemptDeadline(deadline), deadline)
 			if err == nil {
-				if o.Leader != nil {
-					*o.Leader = route.Leader
-				}
+				o.NoteLeader(route.Leader)
 				return result, nil
 			}
 			if _, answered := errors.AsType[*group.MachineError](err); answered {

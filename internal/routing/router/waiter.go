@@ -109,8 +109,14 @@ func (w *waiter) waitUntil(ctx context.Context, x scheduler.Exec, until time.Tim
 		}
 		return false, ctx.Err()
 	}
+	untimed := ctx
+	if lazy, is := ctx.(scheduler.LazyDeadline); is {
+		if end, _ := ctx.Deadline(); until.Before(end) { // as usual, and then the timer of ctx is not needed
+			untimed = lazy.WithoutDeadline()
+		}
+	}
 	w.setDeadline(until)
-	if answered, err = w.receive(ctx); answered {
+	if answered, err = w.receive(untimed); answered {
 		w.spent = !w.clearDeadline()
 	}
 	return answered, err

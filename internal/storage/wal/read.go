@@ -43,13 +43,11 @@ func (l *Log) Entries(m Member, lo, hi uint64, maxBytes uint64) ([]Entry, error)
 	if lo >= hi {
 		return nil, nil
 	}
-	ml := l.members.use(m)
-	defer l.members.unuse(ml)
 	entries := make([]Entry, 0, min(hi-lo, readAtOnce))
 	left := budget{bytes: maxBytes}
 	for lo < hi && !left.spent {
 		var found [readAtOnce]extent
-		n, err := ml.pin(lo, hi, &found)
+		n, err := l.members.pin(m, lo, hi, &found)
 		if err != nil {
 			if len(entries) > 0 && !errors.Is(err, ErrCorrupt) {
 				break // the log was truncated while it was read: the entries read before are valid

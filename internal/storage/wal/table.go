@@ -27,7 +27,7 @@ type shard struct {
 	packed   packedLogs
 	packAt   int          // the size of unpacked at which makeRoom is due
 	spare    []*memberLog // to be used again
-	peeked   memberLog    // for recovered
+	peeked   memberLog    // see peek
 }
 
 // packEvery is how many indexes a shard unpacks at least before it makes room again.
@@ -155,23 +155,43 @@ func (t *table) endRecovery(found *foundLogs, segments []*segment) {
 	}
 }
 
-// recovered returns the durable state of a member. Unlike use, it leaves a packed index packed.
+// peek returns the index of a member, or nil. Unlike use, it leaves a packed index packed, and returns a copy of it.
+// The caller holds the shard's lock for as long as it uses the result.
+func (t *table) peek(s *shard, m Member) *memberLog {
+	if ml := s.unpacked[m]; ml != nil {
+		return ml
+	}
+	place, found := s.packed.places[m]
+	if !found {
+		return nil
+	}
+	s.peeked.unpack(s.packed.at(place), *atomics.Load(&t.segments))
+	return &s.peeked
+}
+
+// recovered returns the durable state of a member.
 func (t *table) recovered(m Member) (Recovered, bool) {
 	s := t.shard(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ml := s.unpacked[m]
+	ml := t.peek(s, m)
 	if ml == nil {
-		place, found := s.packed.places[m]
-		if !found {
-			return Recovered{}, false
-		}
-		ml = &s.peeked
-		ml.unpack(s.packed.at(place), *atomics.Load(&t.segments))
+		return Recovered{}, false
 	}
 	ml.mu.Lock()
 	defer ml.mu.Unlock()
 	return Recovered{State: ml.state, Base: ml.base, BaseTerm: ml.baseTerm, Last: ml.last}, ml.exists
+}
+
+// pin is memberLog.pin. The keeper must unpack an index before it moves its entries, so it cannot overtake this.
+func (t *table) pin(m Member, lo, hi uint64, found *[readAtOnce]extent) (n int, err error) {
+	s := t.shard(m)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ml := t.peek(s, m); ml != nil {
+		return ml.pin(lo, hi, found)
+	}
+	return 0, ErrUnavailable
 }
 
 // resumeWriting makes the writer's view of a member equal to what is durable.

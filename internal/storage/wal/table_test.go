@@ -14,7 +14,12 @@ func TestManyShortLogsArePacked(t *testing.T) {
 	const members, rounds = 12_000, 6
 	dir, options := t.TempDir(), Options{SegmentBytes: 256 << 10}
 	l := open(t, dir, options)
-	markOf := func(g, round uint64) Mark { return Mark{Time: int64(g), Due: int64(round), Set: g%2 == 0} }
+	markOf := func(g, round uint64) Mark {
+		if g%2 == 1 {
+			return Mark{}
+		}
+		return Mark{Time: int64(g), Due: int64(round), Set: true}
+	}
 	for round := uint64(1); round <= rounds; round++ {
 		for from := uint64(1); from <= members; from += 500 {
 			must(t, submit(l, func(b *Batch) {
@@ -42,10 +47,7 @@ func TestManyShortLogsArePacked(t *testing.T) {
 			t.Errorf("%d of %d indexes are unpacked", unpacked, len(l.Members()))
 		}
 		for g := uint64(1); g <= members; g++ {
-			want := Recovered{State: State{Term: 1, Commit: rounds}, Last: rounds}
-			if mark := markOf(g, rounds); mark.Set {
-				want.State.Mark = mark
-			}
+			want := Recovered{State: State{Term: 1, Commit: rounds, Mark: markOf(g, rounds)}, Last: rounds}
 			if g%7 != 0 {
 				want.Base, want.BaseTerm = rounds-2, 1
 			}

@@ -58,6 +58,7 @@ func TestEveryFieldArrives(t *testing.T) {
 	request.Options.AsOf = 0      // it is in the body, so that a node which does not know it refuses the query
 	request.Options.Holds = false // the node sees it from the steps
 	request.Options.Timeout = 0   // only the client uses it
+	request.Options.Leader = nil  // only the node uses it
 	if got, err := in.Request(); err != nil || !reflect.DeepEqual(got, request) {
 		t.Errorf("sent %+v, got %+v, %v", request, got, err)
 	}
