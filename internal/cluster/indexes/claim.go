@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/indexes/shard"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
@@ -28,6 +29,7 @@ func (s *Service) Confirm(c *globalindex.Claims, v *globalindex.Verdicts, done f
 	v.Again, v.Rounds = false, v.Rounds+1
 	started := s.Exec.Background(func(ctx context.Context) {
 		defer done()
+		scheduler.GrowStack()
 		s.confirm(ctx, c, v)
 	})
 	if !started {

@@ -19,6 +19,8 @@ type Parked struct {
 	ID      protocol.ID
 	Request protocol.DirectBegin
 	Parent  tracing.Context
+	// Passing says that the coordinator is in memory only for this transaction, and that no other is likely to follow.
+	Passing bool
 	// Reserve asks that no other transaction locks the coordinator until Unreserve or Resume. granted is called when none has the lock, and must
 	// not block.
 	Reserve   func(granted func())
@@ -30,9 +32,11 @@ type Parked struct {
 // Direct takes a parked transaction to its end. It does not wait, and returns false if the node has stopped.
 func (c *Courier) Direct(t *Parked) bool {
 	return c.Exec.Background(func(ctx context.Context) {
+		scheduler.GrowStack()
 		queued := make(chan struct{})
 		a := c.beginDirect(t, queued)
-		c.endDirect(a, t.ID, c.runDirect(ctx, a, t, queued))
+		resolved := c.runDirect(ctx, a, t, queued)
+		c.endDirect(a, t.ID, resolved && !t.Passing)
 	})
 }
 
@@ -79,7 +83,7 @@ func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked, queued cha
 		return false
 	}
 	if slices.ContainsFunc(verdicts, transaction.Participant.MustHear) {
-		a.noteResolved(t.ID)
+		a.noteResolved(t)
 	}
 	return true
 }
@@ -149,13 +153,14 @@ func (c *Courier) beginDirect(t *Parked, queued <-chan struct{}) *agent {
 	return a
 }
 
-func (c *Courier) endDirect(a *agent, id protocol.ID, resolved bool) {
+// endDirect has the agent look at its group, soon if mayWait is true, and else at once.
+func (c *Courier) endDirect(a *agent, id protocol.ID, mayWait bool) {
 	a.mu.Lock()
 	a.errands[errandKey{id: id, other: a.self.Name}].direct = false
 	a.mu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if a.directs--; resolved {
+	if a.directs--; mayWait {
 		c.lookSoonLocked(a)
 	} else {
 		c.wakeLocked(a)
@@ -175,13 +180,18 @@ func (a *agent) awaitQueued(ctx context.Context, predecessor protocol.ID, limit 
 	}
 }
 
-// noteResolved lets the next direct transaction, or else a chore, forget a decision.
-func (a *agent) noteResolved(id protocol.ID) {
+// noteResolved lets the next direct transaction, or else a chore, forget a decision. A passing coordinator does not
+// wait for that transaction, since the decision keeps it in memory.
+func (a *agent) noteResolved(t *Parked) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.errands[errandKey{id: id, other: a.self.Name}].done = true
-	a.resolved = append(a.resolved, id)
-	a.settleIn(forgetPause)
+	a.errands[errandKey{id: t.ID, other: a.self.Name}].done = true
+	a.resolved = append(a.resolved, t.ID)
+	if t.Passing {
+		a.settleIn(0)
+	} else {
+		a.settleIn(forgetPause)
+	}
 }
 
 func (a *agent) takeResolved() (ids []protocol.ID) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -193,6 +194,7 @@ func (a *agent) isDue(e *errand) bool {
 func (a *agent) start(e *errand, attempt func(context.Context) error, then func(error)) {
 	x := a.courier.Exec
 	e.running = x.Background(func(ctx context.Context) {
+		scheduler.GrowStack()
 		ctx, end := a.courier.begin(ctx, a)
 		err := attempt(ctx)
 		end()

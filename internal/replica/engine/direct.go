@@ -99,7 +99,7 @@ func (q *proposer) park(m *member, p *queue.Proposal) bool {
 	}
 	table.Open(p.Direct, &q.Open, (*directCoordinator)(m), parked.Request{
 		Key: key, Self: coordinator.Address{Name: m.spec.Name, Type: m.spec.Type}, Body: item.Body,
-		Item: &parkedProposal{*p, m}, Done: p.Done,
+		Item: &parkedProposal{*p, m}, Done: p.Done, Passing: m.passes(),
 	})
 	return true
 }

@@ -71,6 +71,8 @@ type Request struct {
 	Body []byte // of a protocol.RequestDirect that is known to be well-formed
 	Item Item
 	Done func(result []byte, err error)
+
+	Passing bool // see coordinator.Parked
 }
 
 // Join gives a copy of a request the answer of the first one, and reports whether it does.
@@ -110,6 +112,7 @@ func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 	}
 	if !t.Courier(&coordinator.Parked{
 		Group: key.Group, Self: opening.Self, ID: d.id, Request: r, Parent: d.parent, Resume: resume,
+		Passing:   opening.Passing,
 		Reserve:   func(granted func()) { t.Call(func() { d.reserve(granted) }) },
 		Unreserve: func() { t.Call(d.unreserve) },
 	}) {
