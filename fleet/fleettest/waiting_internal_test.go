@@ -226,3 +226,18 @@ func TestAWatchThatWasRenewedOnARecordOutlastsItsObject(t *testing.T) {
 		}
 	})
 }
+
+func TestCoordinatorsDoNotWaitInMemoryForAnotherTransaction(t *testing.T) {
+	inShop(t, func(s *shop) {
+		s.callAll(s.add)
+		time.Sleep(10 * time.Second)
+		for user := 0; user < waitingUsers; user += 2 {
+			s.must(nil, group.Transact(s.t.Context(), s.Node(1), s.add.On(userName(user)), s.add.On(userName(user+1))))
+			time.Sleep(5 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		if loaded := 3*waitingUsers - s.memberCounts().Unloaded; loaded > waitingUsers/4 {
+			s.t.Errorf("%d members are loaded a second after the last of %d transactions", loaded, waitingUsers/2)
+		}
+	})
+}
