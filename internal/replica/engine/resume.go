@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -13,28 +12,33 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
-// A logList has the members that a start finds in the log. The records come in the same order, which makes a search
-// cheaper than a map.
+// A logList has the members that a start finds in the log. The records come in the same order, so most need no
+// search.
 type logList struct {
 	sorted  []wal.Member
 	claimed []bool
+	next    int // the position after the last search
 }
 
-func newLogList(sorted []wal.Member) logList { return logList{sorted, make([]bool, len(sorted))} }
+func newLogList(sorted []wal.Member) *logList {
+	return &logList{sorted: sorted, claimed: make([]bool, len(sorted))}
+}
 
 // claim notes that a member has a record, and reports whether it has a log.
-func (l logList) claim(m wal.Member) bool {
-	i, found := slices.BinarySearchFunc(l.sorted, m, func(a, b wal.Member) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.ID, b.ID))
-	})
-	if found {
-		l.claimed[i] = true
+func (l *logList) claim(m wal.Member) bool {
+	i, all := l.next, l.sorted
+	found := i < len(all) && all[i] == m
+	if isGap := i > 0 && i < len(all) && all[i-1].Compare(m) < 0 && m.Compare(all[i]) < 0; !found && !isGap {
+		i, found = slices.BinarySearchFunc(all, m, wal.Member.Compare)
+	}
+	if l.next = i; found {
+		l.claimed[i], l.next = true, i+1
 	}
 	return found
 }
 
 // orphans returns the members without a record.
-func (l logList) orphans() (members []wal.Member) {
+func (l *logList) orphans() (members []wal.Member) {
 	for i, m := range l.sorted {
 		if !l.claimed[i] && m.Group != 0 { // group 0 is the node's own
 			members = append(members, m)
@@ -46,7 +50,7 @@ func (l logList) orphans() (members []wal.Member) {
 // leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others. There may be a million of
 // them, and the node answers nobody before that. So it allocates little: fresh memory costs a new process more than the work. The catalog's record usually
 // comes first. Its member starts at once, so that its state is read meanwhile. It claims the logs that have a record.
-func (h *Lifecycle) leaveOnDisk(logs logList) (others []store.MemberRecord, err error) {
+func (h *Lifecycle) leaveOnDisk(logs *logList) (others []store.MemberRecord, err error) {
 	var newest ident.GroupID
 	w := h.resting.NewResumer(h.hooks, h.config.Deaths)
 	h.members.Listing(true, 0)

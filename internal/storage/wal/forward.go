@@ -126,7 +126,7 @@ func (l *Log) passOver(s *segment) bool {
 func (r *retirement) collect(l *Log) {
 	r.members = l.members.needing(uint32(r.segment.number))
 	r.found = len(r.members)
-	slices.SortFunc(r.members, Member.compare)
+	slices.SortFunc(r.members, Member.Compare)
 }
 
 // setOwner ends the use of the former owner, and takes over that of ml.

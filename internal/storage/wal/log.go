@@ -171,7 +171,7 @@ type Recovered struct {
 // Members returns the members of the log, ordered by group and number.
 func (l *Log) Members() []Member {
 	members := l.members.needing(math.MaxUint32)
-	slices.SortFunc(members, Member.compare)
+	slices.SortFunc(members, Member.Compare)
 	return members
 }
 

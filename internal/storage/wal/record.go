@@ -9,7 +9,8 @@ import (
 // Member names one member's log: the group and the member within it.
 type Member struct{ Group, ID uint64 }
 
-func (m Member) compare(n Member) int {
+// Compare orders members by group, and then by ID.
+func (m Member) Compare(n Member) int {
 	return cmp.Or(cmp.Compare(m.Group, n.Group), cmp.Compare(m.ID, n.ID))
 }
 

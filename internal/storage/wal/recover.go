@@ -269,7 +269,7 @@ func (r *recovery) run(cp checkpoint, numbers []uint64) error {
 	}
 	var broken *memberLog
 	for ml := range r.found.existing() {
-		if ml.gap() != 0 && (broken == nil || ml.member.compare(broken.member) < 0) {
+		if ml.gap() != 0 && (broken == nil || ml.member.Compare(broken.member) < 0) {
 			broken = ml
 		}
 	}

@@ -131,7 +131,7 @@ func (l *Log) Heaviest() []Member {
 			sum += w.bytes
 		}
 	})
-	slices.SortFunc(all, func(a, b weighed) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), a.member.compare(b.member)) })
+	slices.SortFunc(all, func(a, b weighed) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), a.member.Compare(b.member)) })
 	for left := (sum + 1) / 2; left > 0; all = all[1:] {
 		heaviest = append(heaviest, all[0].member)
 		left -= all[0].bytes

@@ -20,6 +20,7 @@ const (
 	// SnapshotRetry is the pause after a snapshot that failed, or before one that frees little.
 	SnapshotRetry = 10 * time.Second
 	// longestCatalogLog is about as many bytes as a start replays in two seconds. The node serves nobody before that.
+	// A smaller catalog has a shorter log, since a byte of it takes several times as long to read as one of the snapshot.
 	longestCatalogLog = 16 << 20
 )
 
@@ -65,7 +66,7 @@ func (sn *Snapshots) snapshotWhenDue() {
 	c := atomics.Load(&sn.a.config)
 	limit := min(max(sn.snapshotSize.Load()*int64(c.SnapshotFactor), c.SnapshotLeast), c.SnapshotMost)
 	if sn.a.spec.Group.IsCatalog() {
-		limit = min(limit, longestCatalogLog)
+		limit = min(limit, longestCatalogLog, max(longestCatalogLog/4, sn.snapshotSize.Load()/8))
 	}
 	rows := min(sn.a.state.Object.Rows().Total().Bytes, sn.snapshotSize.Load()) // tables are written again only after as much log
 	shrink := sn.shrink.Load() && sn.shrink.Swap(false) && sn.worthShrinking()
