@@ -52,7 +52,7 @@ const (
 )
 
 // mostWorlds limits the search. A run that needs more ends without a verdict.
-const mostWorlds = 5000
+const mostWorlds = 20_000
 
 var errUndecided = errors.New("too many worlds explain the run")
 
