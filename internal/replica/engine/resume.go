@@ -12,8 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
-// A logList has the members that a start finds in the log. The records come in the same order, so most need no
-// search.
+// A logList has the members that a start finds in the log. The records come in the same order, so one that has
+// a log needs no search.
 type logList struct {
 	sorted  []wal.Member
 	claimed []bool
@@ -28,7 +28,7 @@ func newLogList(sorted []wal.Member) *logList {
 func (l *logList) claim(m wal.Member) bool {
 	i, all := l.next, l.sorted
 	found := i < len(all) && all[i] == m
-	if isGap := i > 0 && i < len(all) && all[i-1].Compare(m) < 0 && m.Compare(all[i]) < 0; !found && !isGap {
+	if !found {
 		i, found = slices.BinarySearchFunc(all, m, wal.Member.Compare)
 	}
 	if l.next = i; found {
