@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -75,29 +76,32 @@ func (p *publishing) add(on ...ident.NodeID) {
 	})
 }
 
+// In real time, a busy machine can make any node count as down for a moment, which also holds the switch.
 func TestHazard170_ANodeThatMayBeRolledBackHoldsTheSwitch(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t)
-	p.publish(behavingBuild(1), 1)
-	p.add(1, 2, 3)
-	if n := p.call("step"); n != 1 {
-		t.Fatalf("with an older member the sum is %d", n)
-	}
-	p.publish(behavingBuild(2), 7)
-	if n := p.call("step"); n != 2 {
-		t.Fatalf("another process has published the newer build, and the sum is %d", n)
-	}
-	p.cutOff(3, true)
-	p.eventually("node 3 is down", func() bool { return p.host(1).Health.peers.Gone(3) })
-	p.publish(behavingBuild(2), 1)
-	if n := p.call("step"); n != 3 {
-		t.Fatalf("the node is down, and the sum is %d", n)
-	}
-	p.cutOff(3, false)
-	p.eventually("node 3 is back", func() bool { return !p.host(1).Health.peers.Gone(3) })
-	if n := p.call("step"); n != 5 {
-		t.Fatalf("all have the newer build, and the sum is %d", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p := newPublishing(t)
+		p.publish(behavingBuild(1), 1)
+		p.add(1, 2, 3)
+		if n := p.call("step"); n != 1 {
+			t.Fatalf("with an older member the sum is %d", n)
+		}
+		p.publish(behavingBuild(2), 7)
+		if n := p.call("step"); n != 2 {
+			t.Fatalf("another process has published the newer build, and the sum is %d", n)
+		}
+		p.cutOff(3, true)
+		p.eventually("node 3 is down", func() bool { return p.host(1).Health.peers.Gone(3) })
+		p.publish(behavingBuild(2), 1)
+		if n := p.call("step"); n != 3 {
+			t.Fatalf("the node is down, and the sum is %d", n)
+		}
+		p.cutOff(3, false)
+		p.eventually("node 3 is back", func() bool { return !p.host(1).Health.peers.Gone(3) })
+		if n := p.call("step"); n != 5 {
+			t.Fatalf("all have the newer build, and the sum is %d", n)
+		}
+	})
 }
 
 func TestHazard170_NoMemberMovesToABuildWithoutTheBehavior(t *testing.T) {
