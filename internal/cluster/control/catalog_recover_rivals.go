@@ -32,7 +32,7 @@ const (
 type catalogsOnNode struct {
 	Node     ident.NodeID
 	Followed ident.GroupID
-	Hosted   ident.GroupID // the highest one of which it has a member; 0 from a node of release 2
+	Hosted   ident.GroupID // the highest one of which it has a member
 	err      error
 }
 
@@ -131,18 +131,15 @@ func (ctl *CatalogRecovery) askForCatalogs(ctx context.Context, id ident.GroupID
 	return append(slices.DeleteFunc(all, func(c catalogsOnNode) bool { return c.Node == 0 }), here)
 }
 
-// askNodeForCatalogs asks by rpc.OpGivenUp for node 0, see bootstrap.Bootstrap.ServeGivenUp. Release 2 answers that too.
+// askNodeForCatalogs asks by rpc.OpGivenUp for node 0, see bootstrap.Bootstrap.ServeGivenUp.
 func (ctl *CatalogRecovery) askNodeForCatalogs(ctx context.Context, node ident.NodeID, timeout time.Duration) catalogsOnNode {
 	b, err := ctl.Client.AskFor(ctx, node, rpc.AppendGroup(nil, rpc.OpGivenUp, 0, nil), timeout)
-	if err == nil && len(b) != 9 && len(b) != 17 {
+	if err == nil && len(b) != 17 {
 		err = rpc.ErrMalformedRequest
 	}
 	if err != nil {
 		return catalogsOnNode{Node: node, err: err}
 	}
-	c := catalogsOnNode{Node: node, Followed: ident.GroupID(binary.LittleEndian.Uint64(b[1:]))}
-	if len(b) == 17 {
-		c.Hosted = ident.GroupID(binary.LittleEndian.Uint64(b[9:]))
-	}
-	return c
+	followed, hosted := binary.LittleEndian.Uint64(b[1:]), binary.LittleEndian.Uint64(b[9:])
+	return catalogsOnNode{Node: node, Followed: ident.GroupID(followed), Hosted: ident.GroupID(hosted)}
 }

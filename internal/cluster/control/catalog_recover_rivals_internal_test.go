@@ -78,8 +78,7 @@ func TestHazard65_ARecoveryGoesOnOnlyWithoutRivals(t *testing.T) {
 		refused      string
 	}{
 		"no rival":                     {before: Running, answers: answers{{of, of}}},
-		"a node of release 2":          {before: Running, answers: answers{{of}}},
-		"one that follows a rival":     {before: Running, answers: answers{{lower}}, refused: "recovered already"},
+		"one that follows a rival":     {before: Running, answers: answers{{lower, 0}}, refused: "recovered already"},
 		"no rival behind a node":       {before: Running, third: of, answers: answers{{of, of}}},
 		"a rival behind a node":        {before: Running, third: higher, answers: answers{{of, of}}, refused: "under way"},
 		"a higher rival":               {before: Running, answers: answers{{of, higher}}, refused: "under way"},
