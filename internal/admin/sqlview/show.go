@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -85,17 +84,11 @@ func (c *converter) promoted(column *relation.Column, whole relation.Value) rela
 	return relation.Value{}
 }
 
-var quotedTime = regexp.MustCompile(`"\d{4}-\d\d-\d\dT\d\d:\d\d:[\d.]+Z"`)
-
 // checkUndescribed warns about JSON that would probably be converted if the source had its shape.
 func (c *converter) checkUndescribed(column *relation.Column, text []byte) {
 	if bytes.Contains(text, []byte(`,"Valid":true}`)) || bytes.Contains(text, []byte(`,"Valid":false}`)) {
 		c.note(fmt.Sprintf("the Go type of the column %s of %s is not known, as in release 5 and older, so a value such as a sql.NullString appears "+
 			"as JSON and is never NULL: read it with ->> 'String' and ->> 'Valid'", column.Name, c.Name))
-	}
-	if !c.marked && !c.Zoned && quotedTime.Match(text) {
-		c.note(fmt.Sprintf("the node runs release 5, so times inside the column %s of %s keep the form 2026-01-31T09:30:00Z: "+
-			"pass them through datetime() before you compare them with other times", column.Name, c.Name))
 	}
 }
 
