@@ -90,10 +90,6 @@ func (k *call) run(ctx context.Context, do func(context.Context) ([]byte, error)
 	if err := k.checkSize(); err != nil {
 		return nil, k.failed(err)
 	}
-	if o := &k.request.Options; o.AsOf != 0 && o.Type == "" && k.request.Verb == callstream.Query {
-		k.attempts.On(attempts.RefusedForGood)
-		return nil, k.failed(fmt.Errorf("%w: a client can use AsOf only with the queries of a type", group.ErrInvalidArgument))
-	}
 	now := time.Now()
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -26,6 +26,10 @@ func TestOnlyQueriesReadThePast(t *testing.T) {
 	for _, through := range []group.Caller{c, f.Node(0)} {
 		is(t, 2)(count.Call(ctx, through, "a"))
 		is(t, 1)(count.Call(ctx, through, "a", group.AsOf(first)))
+		encoded := []byte("\x05count\x80") // the name of the query, and an empty argument
+		if got, err := through.Query(ctx, "a", encoded, group.AsOf(first)); err != nil || string(got) != "\x01" {
+			t.Errorf("a query of the past without a type through %T: %q, %v", through, got, err)
+		}
 		fails(t, errorOf(count.Call(ctx, through, "a", group.AsOf(first.Add(time.Hour)))), group.ErrNoHistory, group.Final)
 		for got, err := range through.Watch(ctx, "a", []byte("\x05count"), group.AsOf(first)) {
 			if !errors.Is(err, group.ErrInvalidArgument) {
@@ -34,18 +38,4 @@ func TestOnlyQueriesReadThePast(t *testing.T) {
 			break
 		}
 	}
-}
-
-// A node of release 4 would hand such a query to a state machine, which could answer with its present state.
-func TestAClientRefusesAsOfWithoutAType(t *testing.T) {
-	jars := group.DefineObject("jar", func() *int { return new(int) }).OnDemand(group.OnDemand{}).KeepHistory(time.Hour)
-	fill := group.CommandWithMeta(jars, "fill", func(m group.Meta, n *int, _ group.None) (time.Time, error) { *n++; return m.Time, nil })
-	group.Query0(jars, "count", func(n *int) (int, error) { return *n, nil })
-	f, ctx := start(t, 1, func(c *fleet.Config) { c.Types = []group.Type{jars} }), t.Context()
-	c, count := connect(t, adminToken, addresses(f)...), []byte("\x05count\x80") // the name of the query, and an empty argument
-	filled, err := fill.Call(ctx, c, "a", group.None{})
-	if err = errors.Join(err, errorOf(c.Query(ctx, "a", count)), errorOf(f.Node(0).Query(ctx, "a", count, group.AsOf(filled)))); err != nil {
-		t.Fatal(err)
-	}
-	fails(t, errorOf(c.Query(ctx, "a", count, group.AsOf(filled))), group.ErrInvalidArgument, group.Final)
 }
