@@ -62,14 +62,14 @@ func (in *Inspector) check(ctx context.Context, c *catalog.Machine, about api.Ab
 	}
 	for _, g := range inDoubt(c, found.ID, late, failed, q.answers, q.apart) {
 		if g.Settled == g.Epoch {
-			q.add(g.Name, table.failedIn(g.ID, g.Name), late[g.ID], g.ConfiguredNodes())
+			q.add(g.Name, table.failedOn[g.ID], late[g.ID], g.ConfiguredNodes())
 		} else {
 			changing = append(changing, g)
 		}
 	}
 	if err := in.Exec.Each(len(changing), checkParallel, func(i int) error {
 		r, _ := in.Members.AskLeader(ctx, changing[i])
-		q.add(changing[i].Name, table.failedIn(changing[i].ID, changing[i].Name), late[changing[i].ID], changingVoters(changing[i], r)...)
+		q.add(changing[i].Name, table.failedOn[changing[i].ID], late[changing[i].ID], changingVoters(changing[i], r)...)
 		return nil
 	}); err != nil {
 		return view.NodeCheck{}, err

@@ -89,15 +89,10 @@ func (t *leaderTable) failed(group string) (out []ident.NodeID) {
 	return out
 }
 
-// failedIn is like failed, but also knows the groups beyond those that a node lists among its problems.
-func (t *leaderTable) failedIn(id ident.GroupID, name string) []ident.NodeID {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.failedOn[id], t.failed(name)))))
-}
-
 // waitsForOthers reports whether a group can have no leader whatever a node does, because its members on other nodes have failed. The fix
 // reaches them only if the deploy goes on.
 func (t *leaderTable) waitsForOthers(g *catalog.Group, node ident.NodeID) bool {
-	failed := t.failedIn(g.ID, g.Name)
+	failed := t.failedOn[g.ID]
 	return !hasMajority(g, func(id ident.NodeID) bool { return id == node || !slices.Contains(failed, id) })
 }
 
