@@ -33,7 +33,7 @@ type SmallState struct {
 
 // ParallelBatches returns how many batches the job reads at a time. Only a point is urgent.
 func (j *Job) ParallelBatches() int {
-	if j.Link {
+	if j.Link && !j.Fuzzy {
 		return 8
 	}
 	return 1

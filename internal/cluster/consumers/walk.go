@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/budget"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
@@ -96,10 +97,15 @@ func (v *Visitor) step(ctx context.Context, old *catalog.Visit) (worked bool, er
 	}
 
 	failures := make([]error, len(batch))
-	_ = v.Exec.Each(len(batch), stepObjects, func(i int) error {
-		failures[i] = v.visit(ctx, c, next.Consumer, batch[i])
-		return nil
+	err = v.Router.Health.Budget().Do(ctx, budget.Visits, func() error {
+		return v.Exec.Each(len(batch), stepObjects, func(i int) error {
+			failures[i] = v.visit(ctx, c, next.Consumer, batch[i])
+			return nil
+		})
 	})
+	if err != nil {
+		return false, err
+	}
 	note(&next, batch, failures, v.Router.Clock.Now())
 	next.Total = next.Done + len(next.Missed) + len(w.after(next.Cursor))
 	if retries && len(next.Missed) == len(old.Missed) {

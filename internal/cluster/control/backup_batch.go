@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/budget"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -53,8 +54,17 @@ func (w *wantedState) retry(node ident.NodeID) {
 	}
 }
 
-// read implements backup.BatchSource. Each round asks the next node of each group that is left.
+// read implements backup.BatchSource. It waits for this node's budget for background work.
 func (b *batches) read(ctx context.Context, groups []ident.GroupID, use func([]backup.SmallState) error) error {
+	work := budget.Backups
+	if b.inventory.job.Link && !b.inventory.job.Fuzzy {
+		work = budget.Points
+	}
+	return b.Health.Budget().Do(ctx, work, func() error { return b.readNow(ctx, groups, use) })
+}
+
+// readNow asks the next node of each group that is left, in rounds.
+func (b *batches) readNow(ctx context.Context, groups []ident.GroupID, use func([]backup.SmallState) error) error {
 	c := b.table.latest()
 	if c == nil || ctx.Err() != nil {
 		return ctx.Err()

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/budget"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -49,11 +50,17 @@ func (r *run) advanceAll(ctx context.Context, c catalog.View) (first error) {
 		if !r.goesOn(ctx) {
 			return context.Canceled
 		}
-		errs := r.findGoals(ctx, page, silent)
-		_ = r.Exec.Each(len(page), parallelMembers, func(i int) error {
-			errs[i] = r.advance(ctx, c, &page[i], errs[i])
-			return nil
+		var errs []error
+		err := r.Maintenance.Budget().Do(ctx, budget.Erases, func() error {
+			errs = r.findGoals(ctx, page, silent)
+			return r.Exec.Each(len(page), parallelMembers, func(i int) error {
+				errs[i] = r.advance(ctx, c, &page[i], errs[i])
+				return nil
+			})
 		})
+		if err != nil {
+			return err
+		}
 		for i, err := range errs {
 			if err == nil {
 				r.progressed()

@@ -50,7 +50,7 @@ func (r *Reconciler) advanceGroups(ctx context.Context) {
 		now := r.Exec.Now()
 		ready, next := r.queue.take(now)
 		for _, l := range ready {
-			if r.hasNoStep(l.group) || r.movesInBatch(l.group) {
+			if r.needsNoWorker(l.group) || r.movesInBatch(l.group) {
 				r.queue.done(l.group)
 				continue
 			}
@@ -93,17 +93,30 @@ func (r *Reconciler) takeSteps(ctx context.Context, looks <-chan look, idle chan
 	}
 }
 
-// hasNoStep reports whether a group that this node leads is as it should be. Most groups in the queue are: they are new, or woke up. It is
-// much cheaper than to ask the member.
-func (r *Reconciler) hasNoStep(id ident.GroupID) bool {
+// needsNoWorker reports whether a group that this node leads is as it should be. Most groups in the queue are: they
+// are new, or woke up. This is much cheaper than to ask the member. After a node has returned, very many groups lack
+// only their preferred leader. These are listed for a transfer, and examined when it is their turn.
+func (r *Reconciler) needsNoWorker(id ident.GroupID) bool {
 	c := r.Catalog.CurrentView()
 	if c == nil {
 		return false
 	}
 	g, exists := c.GroupByID(id)
 	info, here := r.Directory.Info(id)
-	return exists && here && g.Phase == catalog.Serving && !g.Unconfirmed && g.Settled == g.Epoch && g.ConfiguredIndex == info.ConfigIndex &&
-		info.Sealed == 0 && (g.Preferred == 0 || g.Preferred == r.ID)
+	if !exists || !here || g.Phase != catalog.Serving || awaitsLeader(g) {
+		return false
+	}
+	switch {
+	case g.ConfiguredIndex != info.ConfigIndex || info.Sealed != 0:
+		return false
+	case g.Preferred == 0 || g.Preferred == r.ID:
+		return true
+	case info.Role == consensus.Leader && r.mayLead(g.Preferred):
+		r.transfers.add(id)
+		return true
+	}
+	_, awaited := r.awaited.Load(g.Preferred)
+	return awaited && !r.mayLead(g.Preferred) && !r.drainWaitsFor(g.Preferred)
 }
 
 // openedAtOnce is up to which length the groups of a complete restore fill the queue. Opening all of them can take

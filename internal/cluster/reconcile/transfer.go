@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/budget"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -46,18 +47,19 @@ func (p *pendingTransfers) add(g ident.GroupID) {
 	}
 }
 
-// take removes the group that has waited longest.
-func (p *pendingTransfers) take() (ident.GroupID, bool) {
+// take removes up to count groups that have waited longest.
+func (p *pendingTransfers) take(count int) []ident.GroupID {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.groups) == 0 {
 		p.announce(false)
-		return 0, false
 	}
-	g := p.groups[0]
-	p.groups = p.groups[1:]
-	delete(p.listed, g)
-	return g, true
+	taken := p.groups[:min(count, len(p.groups))]
+	p.groups = p.groups[len(taken):]
+	for _, g := range taken {
+		delete(p.listed, g)
+	}
+	return taken
 }
 
 // transferToPreferred runs until ctx ends. While this node leads the catalog, it makes all nodes transfer leaderships
@@ -111,19 +113,19 @@ func (r *Reconciler) transferAt(ctx context.Context, node ident.NodeID) bool {
 	return err == nil && pending
 }
 
-// transferNext transfers the next count pending groups to their preferred leaders, side by side. It returns false if none is pending.
+// transferNext transfers the next count pending groups to their preferred leaders, side by side, as soon as the node's
+// budget allows. It returns false if none is pending, or if a returned node must catch up first.
 func (r *Reconciler) transferNext(ctx context.Context, count int) bool {
-	var groups []ident.GroupID
-	for len(groups) < min(count, parallelSteps) {
-		g, ok := r.transfers.take()
-		if !ok {
-			break
-		}
-		groups = append(groups, g)
+	if r.Lifecycle.CatchesUpOthers() {
+		return false
 	}
-	_ = r.Exec.Each(len(groups), len(groups), func(i int) error {
-		r.advance(ctx, look{group: groups[i]}, true)
-		return nil
+	var groups []ident.GroupID
+	_ = r.Health.Budget().Do(ctx, budget.Transfers, func() error { // after a timeout, the planner asks again
+		groups = r.transfers.take(min(count, parallelSteps))
+		return r.Exec.Each(len(groups), len(groups), func(i int) error {
+			r.advance(ctx, look{group: groups[i]}, true)
+			return nil
+		})
 	})
 	return len(groups) > 0
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
+	"github.com/raftfleet/raftfleet/internal/base/budget"
 	"github.com/raftfleet/raftfleet/internal/base/version"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup/series"
@@ -94,6 +95,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	collectIndexes(m.Indexes, to)
 	collectRejections(m.Groups, m.Types, to)
 	to <- prometheus.MustNewConstMetric(unloadedEarly, prometheus.CounterValue, float64(m.Reports.Memory().UnloadedEarly()))
+	collectBudget(m.Health.Budget(), to)
 	collectScrub(m.Scrubber, to)
 	collectErase(m.Eraser, to)
 	collectSlow(m.Health, to)
@@ -164,6 +166,21 @@ func collectScrub(s *scrub.Scrubber, to chan<- prometheus.Metric) {
 	status, found := s.Status()
 	to <- gauge(scrubEnded, float64(max(status.Ended.Unix(), 0)))
 	to <- prometheus.MustNewConstMetric(scrubDamaged, prometheus.CounterValue, float64(found))
+}
+
+var (
+	backgroundBudget = describe("raftfleet_background_budget",
+		"Seconds of background work that the node allows per second. It falls to 0.1 while calls wait, and 1024 means no limit.")
+	backgroundSpent = describe("raftfleet_background_seconds_total",
+		"Time spent on background work: catch_up, points, backups, erases, visits, transfers or scrubs.", "work")
+)
+
+func collectBudget(b *budget.Budget, to chan<- prometheus.Metric) {
+	r := b.Policy.Report()
+	to <- gauge(backgroundBudget, r.Share)
+	for w, spent := range r.Spent {
+		to <- prometheus.MustNewConstMetric(backgroundSpent, prometheus.CounterValue, spent.Seconds(), budget.Work(w).String())
+	}
 }
 
 var erasedBefore = describe("raftfleet_erase_last_timestamp_seconds", "Start time of the fleet's last complete erase, or 0 if there is none.")

@@ -148,8 +148,8 @@ func TestHazard119_ALoadThatIsRefusedForgetsNoMemberThatIsBehind(t *testing.T) {
 	_, resume := h.members.LoadStuck(g1, new(residency.Load), watchdog.Call{})
 	c.start(lost)
 	c.eventually("the node is back", func() bool { return !h.Health.gone(uint64(lost)) })
-	h.Health.behind.LookAgain()
-	if h.loader.wakeBehind(); h.Health.behind.Of(g1) == nil {
+	(*catchUpHost)(&h.loader).Wake(g1)
+	if h.Health.behind.Of(g1) == nil {
 		t.Error("the leader's node has forgotten who is behind")
 	}
 	resume()

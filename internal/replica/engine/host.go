@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/budget"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
@@ -194,6 +195,7 @@ type shared struct {
 
 	members       residency.Table
 	memory        residency.Memory
+	budget        budget.Budget
 	troubles      trouble.Table
 	journal       appendJournal
 	mu            sync.RWMutex  // taken before the lock of members

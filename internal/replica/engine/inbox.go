@@ -27,7 +27,8 @@ type inbox struct {
 	persisted []*pendingWrites
 	applied   []reached
 	tick      bool
-	bytes     int // its part of eventLoop.queued
+	arrived   int64 // see noteArrival
+	bytes     int   // its part of eventLoop.queued
 }
 
 // inProposal is a proposal in the inbox.
@@ -123,7 +124,10 @@ func (l *eventLoop) propose(m *member, p *queue.Proposal) error {
 	if l.host.Directory.LeavesToOthers(m.spec.Group) {
 		return &NotLeaderError{Group: m.spec.Name}
 	}
-	return l.post(p.Size(), func(in *inbox) { in.proposals = append(in.proposals, inProposal{*p, m}) })
+	return l.post(p.Size(), func(in *inbox) {
+		in.noteArrival(m)
+		in.proposals = append(in.proposals, inProposal{*p, m})
+	})
 }
 
 func (l *eventLoop) read(r readRequest) error {
@@ -131,7 +135,10 @@ func (l *eventLoop) read(r readRequest) error {
 		return &NotLeaderError{Group: r.member.spec.Name}
 	}
 	r.at = scheduler.Elapsed(l.host.exec)
-	return l.post(logentry.ItemOverhead, func(in *inbox) { in.reads = append(in.reads, r) })
+	return l.post(logentry.ItemOverhead, func(in *inbox) {
+		in.noteArrival(r.member)
+		in.reads = append(in.reads, r)
+	})
 }
 
 func (l *eventLoop) deliver(ms []inMessage) {
@@ -166,7 +173,10 @@ func (in *inbox) reset() {
 		*in = inbox{}
 		return
 	}
-	*in = inbox{emptied(in.calls), emptied(in.proposals), emptied(in.reads), emptied(in.messages), emptied(in.persisted), emptied(in.applied), false, 0}
+	*in = inbox{
+		calls: emptied(in.calls), proposals: emptied(in.proposals), reads: emptied(in.reads),
+		messages: emptied(in.messages), persisted: emptied(in.persisted), applied: emptied(in.applied),
+	}
 }
 
 // emptied returns the memory of a slice for reuse.

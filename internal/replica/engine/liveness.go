@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/links"
@@ -136,7 +135,8 @@ func (h *Host) SendHeartbeats() {
 		h.Health.behind.LookAgain()
 		h.members.LookAtOverdue()
 	}
-	h.loader.wakeBehind()
+	h.Health.adaptBudget()
+	h.loader.catchUp.Tick()
 	h.loader.openRestored()
 	h.loader.keepAppointments()
 	h.Effects.CallUnloaded()
@@ -181,39 +181,6 @@ func (m *member) loseLeader() {
 func (m *member) needsLeader() bool {
 	ld := &m.applier.Leadership
 	return ld.HasEffects() || ld.Effects().Runs() > 0 || m.applier.IsWatched()
-}
-
-// wakeBehind wakes some groups with members that lack entries and are back. It leaves that to the leader if there is one. Without a quorum a
-// group sleeps on. That can only change with a node, and then all are looked at again.
-func (h *loader) wakeBehind() {
-	for _, g := range h.health.behind.Next(wakesPerTick*len(h.loops), h.health.gone) {
-		if info, _ := h.directory.Info(g); (info.Role == consensus.Leader || info.Leader == 0) && h.directory.MayElect(g) {
-			refuse := func(error) {
-				if info, here := h.directory.Info(g); here && info.Failed == nil {
-					h.health.behind.Retry(g) // a leader that forgot them would believe that they have its whole log
-				} else {
-					h.health.behind.Set(g, nil, h.health.gone) // it is left to the next leader
-				}
-			}
-			h.load(g, false, 0, func(err error) {
-				if err != nil {
-					refuse(err)
-					return
-				}
-				h.onLoop(g, refuse, func(m *member) {
-					m.core.Wake()
-					m.core.AskForLeader()
-				})
-			})
-		}
-	}
-}
-
-// recallsBehind reports whether the next start must load a sleeping member, so that its group looks for members that lack entries. If the
-// group has a leader, only the leader must.
-func (m *member) recallsBehind() bool {
-	info := m.published()
-	return (info.Role == consensus.Leader || info.Leader == 0) && m.host.Health.behind.Of(m.spec.Group) != nil
 }
 
 // Now returns the time of the groups on this node, which does not depend on this node's clock alone. It may go back a little.

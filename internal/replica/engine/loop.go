@@ -221,6 +221,9 @@ func (l *eventLoop) handle(in *inbox) {
 			l.touch(a.member)
 		}
 	}
+	if in.arrived != 0 {
+		l.host.Health.callWaits.add(l.now() - in.arrived)
+	}
 	for i := range in.proposals {
 		p := &in.proposals[i]
 		size := p.Size()

@@ -90,12 +90,17 @@ func (m *member) logMark() wal.Mark {
 	if !m.running() || !m.core.Asleep() || !m.mayStayOnDisk() {
 		return wal.Mark{}
 	}
+	return m.outlookForLog().LogMark()
+}
+
+// outlookForLog returns the outlook if the group is idle and a mark can describe the end of its log.
+func (m *member) outlookForLog() records.Outlook {
 	o := m.outlook()
 	lastTerm, _ := m.core.TermOf(m.core.LastIndex())
 	if o.Kind != records.Idle || lastTerm != m.core.Term() || !m.hasPlainTail() {
-		return wal.Mark{}
+		return records.Outlook{}
 	}
-	return o.LogMark()
+	return o
 }
 
 // hasPlainTail reports whether the member's snapshot has its settings and its configuration, and a short log follows

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/catchup"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/cpu"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
@@ -52,6 +53,7 @@ type Health struct {
 	mesh         liveness.Mesh
 	transfers    atomic.Bool // see AnnounceTransfers
 	stalled      atomic.Bool // DiskHangs at the last heartbeat, so that calls need not read the clock
+	callWaits    callWaits
 }
 
 // Versions knows which releases and which builds of the program the nodes run.
@@ -82,6 +84,7 @@ type loader struct {
 	recordQueries atomic.Int64 // that were answered without a load
 	loadTime      atomic.Int64 // ns
 	records       records.Node
+	catchUp       catchup.Sender
 	saver         saving.Saver
 	closeSaves    atomic.Bool // Close is taking snapshots, or is about to
 }
@@ -144,6 +147,7 @@ type Reports struct {
 // connect makes the parts, once the shared state has its configuration.
 func (h *Host) connect() *Host {
 	s, clock, health, directory, l := &h.shared, &h.Clock, &h.Health, &h.Directory, &h.loader
+	s.budget.Exec = s.exec
 	h.Clock = Clock{shared: s}
 	h.Health = Health{shared: s, clock: clock, gone: health.peers.Gone}
 	h.Health.reserve = reserve.Reserve{Node: s.node, Log: s.wal, Peers: &health.peers, Now: s.exec.Monotonic}
@@ -153,6 +157,7 @@ func (h *Host) connect() *Host {
 	h.loader = loader{shared: s, host: h, clock: clock, health: health, directory: directory, loadWorkers: workers.NewPool()}
 	l.saver = saving.Saver{Workers: s.snapshotWorkers, Manual: s.config.Manual}
 	l.connectRecords()
+	l.catchUp = catchup.Sender{Host: (*catchUpHost)(l), Exec: s.exec, Log: s.wal, Budget: &s.budget}
 	h.Calls = Calls{shared: s, versions: &h.Versions, clock: clock, directory: directory, loader: l}
 	h.Snapshots = Snapshots{shared: s, health: health, loader: l, streams: snapshotlimit.NewLimiter(s.exec)}
 	h.Maintenance = Maintenance{shared: s, clock: clock, health: health, directory: directory, loader: l}

@@ -78,8 +78,11 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 	perLoop := *sorted
 	var unloaded [][]byte // messages for members that are unloaded
 	bodies = slices.DeleteFunc(bodies, func(b []byte) bool {
-		return len(b) < messageHeader ||
-			h.loader.records.Polls.Step(from, ident.GroupID(binary.LittleEndian.Uint64(b)), b[messageHeader:])
+		if len(b) < messageHeader {
+			return true
+		}
+		g, body := ident.GroupID(binary.LittleEndian.Uint64(b)), b[messageHeader:]
+		return h.loader.records.Polls.Step(from, g, body) || h.loader.catchUp.Step(from, g, body)
 	})
 	v := h.members.View()
 	for _, b := range bodies {

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
 
@@ -186,11 +187,13 @@ func (m *member) tail() uint8 {
 
 // keepsTail reports whether the member leaves without a snapshot, although it has new entries.
 func (m *member) keepsTail() bool {
-	longest := uint8(residency.MaxTail / 2)
-	if m.role == consensus.Leader {
+	longest, wanted := uint8(residency.MaxTail/2), m.stay.early.Load() || m.isSpare()
+	if m.leadsWithoutSome() { // otherwise the returning node would need a snapshot
+		longest, wanted = residency.MaxTail, true
+	} else if m.role == consensus.Leader {
 		longest = leadersTail
 	}
-	if tail := m.tail(); tail == 0 || tail > longest || m.stay.folds || !m.stay.early.Load() && !m.isSpare() {
+	if tail := m.tail(); tail == 0 || tail > longest || m.stay.folds || !wanted {
 		return false
 	}
 	return m.outlook().Work() != residency.WorkUnknown && m.hasPlainTail() && m.host.loader.records.HasRoom()
@@ -253,6 +256,11 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, effectsWait time.D
 	}
 	if !m.disk.Mark().Recorded && m.disk.ChangedLease() == nil {
 		u.Origin = residency.OriginOf(&m.spec)
+	}
+	if m.leadsWithoutSome() && !m.log.unlogged {
+		if o := m.outlookForLog(); o.Kind == records.Idle {
+			h.Health.behind.SetNote(m.spec.Group, o.AppendTo(nil))
+		}
 	}
 	l.watches.keep(m)
 	h.members.Remove(m.spec.Group, m, u)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/base/budget"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
@@ -109,11 +110,13 @@ func (s *Scrubber) scrub(ctx context.Context) error {
 	slices.SortFunc(members, func(a, b engine.Hosted) int { return cmp.Compare(a.Group, b.Group) }) // as they are in the store
 	s.update(func() { s.status.Members = len(members) })
 	var owed time.Duration
+	pace, began := s.Maintenance.Budget(), s.Exec.Monotonic()
 	read := func(bytes int) error {
 		s.update(func() { s.status.Bytes += int64(bytes) })
 		if owed += time.Duration(max(bytes, leastBytes)) * time.Second / bytesPerSecond; owed >= leastPause {
-			s.Exec.Sleep(ctx, owed)
-			owed = 0
+			pace.Charge(budget.Scrubs, began)
+			s.Exec.Sleep(ctx, max(owed, pace.Delay(budget.Scrubs)))
+			owed, began = 0, s.Exec.Monotonic()
 		}
 		return ctx.Err()
 	}

@@ -130,7 +130,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "returned-node-wakes-no-group", Hazard: 119, File: "internal/replica/engine/liveness/behind.go",
-		Old: "b.look = true\n\tb.mu.Unlock()", New: "b.mu.Unlock()",
+		Old: "b.restart = true\n\tb.mu.Unlock()", New: "b.mu.Unlock()",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard119_AGroupSleeps",
 	},
 	{

@@ -15,7 +15,7 @@ func TestHazard133_AGroupThatFallsAsleepCostsNoLookAtAllOthers(t *testing.T) {
 	const groups = 1000
 	for g := range ident.GroupID(groups) {
 		b.Set(g1+g, []uint64{3}, gone)
-		if next := b.Next(groups, gone); len(next) != 0 {
+		if next := b.Next(groups, gone, notUrgent); len(next) != 0 {
 			t.Fatalf("%v wake up, and the node is lost", next)
 		}
 	}
@@ -24,14 +24,16 @@ func TestHazard133_AGroupThatFallsAsleepCostsNoLookAtAllOthers(t *testing.T) {
 	}
 	lost = false
 	b.LookAgain()
-	if next := b.Next(groups+1, gone); len(next) != groups {
+	if next := b.Next(groups+1, gone, notUrgent); len(next) != groups {
 		t.Errorf("%d groups wake up when the node is back", len(next))
 	}
 	b.Set(g1, nil, gone)
 	b.Set(g1, []uint64{3}, gone) // the node came back in the moment in which the group fell asleep
-	if next := b.Next(1, gone); len(next) != 1 {
+	if next := b.Next(1, gone, notUrgent); len(next) != 1 {
 		t.Error("a group sleeps on without a node that is back")
 	}
 }
 
 const g1 ident.GroupID = 7
+
+func notUrgent(ident.GroupID) bool { return false }

@@ -63,14 +63,15 @@ type awaitedOutlook struct {
 // A step is what a record has decided to do for a message.
 type step struct {
 	consensus.RecordStep
-	was       consensus.Record
-	from      ident.NodeID
-	nodes     residency.Nodes
-	mark      wal.Mark
-	beginsLog bool // the member has no log, and one must begin before the write
-	writes    bool
-	awaits    bool // the outlook after the step is unknown
-	newLeader bool
+	was         consensus.Record
+	from        ident.NodeID
+	nodes       residency.Nodes
+	mark        wal.Mark
+	beginsLog   bool // the member has no log, and one must begin before the write
+	writes      bool
+	awaits      bool // the outlook after the step is unknown
+	newLeader   bool
+	tellsCommit bool // the message has a commit index
 }
 
 // A Write is the step of a record in a batch of the log.
@@ -135,7 +136,7 @@ func (l *Loop) decide(m *residency.Message, outlook *Outlook) bool {
 	if leaderIsGone {
 		record.Leader = 0
 	}
-	*s = step{was: record, from: from, nodes: d.Nodes}
+	*s = step{was: record, from: from, nodes: d.Nodes, tellsCommit: msg.Commit != 0}
 	var ok bool
 	if s.RecordStep, ok = record.Step(msg); !ok || !l.lengthenTail(s.Entries) {
 		return false
@@ -232,14 +233,21 @@ func (l *Loop) finish(g ident.GroupID, s *step) {
 	if s.awaits {
 		l.awaitOutlook(g, s.Next.Last)
 	}
-	if s.Next.Leader != 0 { // like a follower that falls asleep, it remembers who may lack entries
-		l.Node.NoteBehind(g, s.nodes.Among(l.Driver.Down()))
-	}
+	l.noteBehind(g, s)
 	if s.newLeader {
 		l.Node.LeaderChanged(g)
 	}
 	if s.Reply.Kind != 0 {
 		l.Driver.Send(s.from, g, &s.Reply)
+	}
+}
+
+// noteBehind remembers which nodes miss the entries of a step, in case the leader is lost before they are back. Any
+// other commit comes from a leader that looks after all nodes that are up. A poll says nothing about them.
+func (l *Loop) noteBehind(g ident.GroupID, s *step) {
+	behind, appended := l.Node.Behind, s.Next.Last > s.was.Last
+	if appended || s.tellsCommit && behind.Of(g) != nil {
+		behind.Set(g, s.nodes.Among(l.Driver.Down()), l.Node.Peers.Gone)
 	}
 }
 

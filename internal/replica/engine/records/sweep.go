@@ -29,13 +29,13 @@ type Node struct {
 	Members  *residency.Table
 	Memory   *residency.Memory
 	Peers    *liveness.Peers
+	Behind   *liveness.Behind
 	Disk     *durable.Disk
 	RoughNow func() int64 // the time of the groups
 
 	// Identity returns whose state a record has.
 	Identity func(ident.GroupID, *residency.Unloaded) (program.Identity, error)
-	// NoteBehind is liveness.Behind.Set, and LeaderChanged reports that a record has another leader or none.
-	NoteBehind    func(g ident.GroupID, nodes []uint64)
+	// LeaderChanged reports that a record has another leader or none.
 	LeaderChanged func(ident.GroupID)
 	// Load loads a member. After an error, the next message does.
 	Load func(ident.GroupID)
@@ -111,13 +111,24 @@ func (n *Node) sweepOn() {
 	n.sweeping = false
 }
 
+// sparesBehind reports whether leaders may keep the tails that another node has missed. Without them, that node needs a
+// snapshot of each group. They are folded only if folding the others cannot free enough.
+func (n *Node) sparesBehind() bool {
+	count, _ := n.Members.Tails()
+	return !n.exceedsBudget() || n.budget.Load() > 0 && n.HasRoom() && 2*int64(n.Behind.Noted()) <= count
+}
+
 // foldAll folds the tails of some records in one transaction. It returns false if the next batch must wait, because
 // members are being loaded for this one or a write has failed.
 func (n *Node) foldAll(groups []ident.GroupID) (goOn bool) {
 	var keys []store.Key
 	var snapshots []durable.Prepared
 	goOn = true
+	spares := n.sparesBehind()
 	for _, g := range groups {
+		if spares && n.Behind.Note(g) != nil {
+			continue
+		}
 		u := n.Members.BeginFold(g)
 		if u == nil {
 			continue

@@ -114,6 +114,14 @@ func (t *Table) Member(g ident.GroupID) Member {
 	return t.members[g]
 }
 
+// IsOnDisk reports whether the member of a group is a record with nothing in flight.
+func (t *Table) IsOnDisk(g ident.GroupID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	row := t.unloaded.row(g)
+	return row != nil && row.stage == OnDisk
+}
+
 // Add adds a new member. It returns false if the group has one, or the node is closed.
 func (t *Table) Add(g ident.GroupID, m Member) bool {
 	t.mu.Lock()
