@@ -137,7 +137,7 @@ func (f *fingerprint) leading(c *Core) {
 		p := &c.peers[i]
 		f.numbers(uint64(p.id), p.Match, p.Next, uint64(p.State), p.Pending, uint64(p.vote), p.roundSeen, p.roundPromised, p.commitSent, p.beatMatch)
 		f.flags(p.Paused, p.voter, p.outgoing, p.leaving, p.active, p.probe, p.slept, p.fast)
-		f.counts(p.Inflights.Count())
+		f.counts(p.Inflights.Count(), int(p.unanswered))
 		for last, bytes := range p.Inflights.All() {
 			f.numbers(last, bytes)
 		}

@@ -15,12 +15,13 @@ type peer struct {
 	leaving         bool // it is in the committed configuration, but no longer in the one in force
 
 	vote          vote
-	active        bool // heard since quorum was last checked
-	activeBefore  bool // heard in the interval before that
-	heardAt       int  // electionElapsed when it was last heard
-	probe         bool // send an append even without entries
-	slept         bool // answered the present MsgSleep
-	fast          bool // it was in the quorum that confirmed the last reads, see askFastPeers
+	active        bool  // heard since quorum was last checked
+	activeBefore  bool  // heard in the interval before that
+	heardAt       int   // electionElapsed when it was last heard
+	probe         bool  // send an append even without entries
+	unanswered    uint8 // heartbeats that were due since it was last heard, see sendDueHeartbeats
+	slept         bool  // answered the present MsgSleep
+	fast          bool  // it was in the quorum that confirmed the last reads, see askFastPeers
 	roundSeen     uint64
 	roundPromised uint64 // the last round whose answer did not decline the promise
 	commitSent    uint64 // the highest commit index that was sent

@@ -71,9 +71,20 @@ func (c *Core) sendDueHeartbeats() {
 	for i := range c.peers {
 		p := &c.peers[i]
 		if heard := p.active && c.electionElapsed-p.heardAt < c.cfg.ElectionTicks/2; !heard || p.Match != c.log.last || p.commitSent != c.log.last {
-			c.sendHeartbeat(p)
+			c.remind(p)
 		}
 	}
+}
+
+// remind sends a heartbeat that no commit or read waits for. A follower that lags and does not answer gets only
+// two or three in each election timeout. If its node is overloaded, thousands of leaders wait for it, and their
+// heartbeats would keep it so.
+func (c *Core) remind(p *peer) {
+	every := uint8(min(max(1, c.cfg.ElectionTicks/c.cfg.HeartbeatTicks*2/5), 128))
+	if p.unanswered == 0 || p.Match == c.log.last || p.commitSent < p.Match {
+		c.sendHeartbeat(p)
+	}
+	p.unanswered = (p.unanswered + 1) % every
 }
 
 // Quiet returns what Settle returned last.

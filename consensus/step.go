@@ -22,7 +22,7 @@ func (c *Core) Step(m Message) error {
 	}
 	if c.role == Leader {
 		if p := c.peerOf(m.From); p != nil {
-			p.active, p.heardAt = true, c.electionElapsed
+			p.active, p.heardAt, p.unanswered = true, c.electionElapsed, 0
 		}
 	}
 	switch m.Kind {

@@ -241,8 +241,8 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 	}
 	n.host, err = parts.Host(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire.Wire, Links: n.peers.Links, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
-		OnTimersLost: n.timersLost,
-		OnChange:     n.memberChanged, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
+		Boot: n.boot, OnTimersLost: n.timersLost,
+		OnChange: n.memberChanged, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
 		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, Indexes: n.indexes, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.bootstrap.Guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, OnDirect: n.courier.Direct, Rows: n.rowOptions(parts),
 		Courier:     n.courier,

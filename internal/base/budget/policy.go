@@ -54,6 +54,8 @@ const (
 	// longSync and twice its usual time.
 	longWait = 2 * time.Millisecond
 	longSync = 20 * time.Millisecond
+	// idleSamples is how many samples without calls make a node idle. Fewer may mean that its event loops are far behind.
+	idleSamples = 5
 	// syncMemory is over how many samples the usual time of a sync is averaged.
 	syncMemory = 300
 )
@@ -68,10 +70,11 @@ type Sample struct {
 // A Policy has no clock. Callers pass the time, which is monotonic and in ns. Its zero value is ready for use by any
 // goroutine, and sets no limit yet.
 type Policy struct {
-	mu        sync.Mutex
-	share     float64 // 0 stands for fullShare
-	usualSync time.Duration
-	accounts  [kinds]account
+	mu           sync.Mutex
+	share        float64 // 0 stands for fullShare
+	usualSync    time.Duration
+	withoutCalls int // samples in a row
+	accounts     [kinds]account
 }
 
 type account struct {
@@ -87,7 +90,11 @@ func (p *Policy) Observe(s Sample) {
 	if s.Sync > 0 {
 		p.usualSync += (s.Sync - p.usualSync) / syncMemory
 	}
+	if p.withoutCalls++; s.HadCalls {
+		p.withoutCalls = 0
+	}
 	switch share := p.shareLocked(); {
+	case !s.HadCalls && p.withoutCalls < idleSamples:
 	case !s.HadCalls:
 		p.share = min(fullShare, max(1, 2*share))
 	case s.Wait > longWait || slowDisk:

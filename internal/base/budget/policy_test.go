@@ -69,7 +69,7 @@ func TestWorkYieldsToCallsAndRecovers(t *testing.T) {
 		{"while calls wait for the CPU", busyCPU, time.Second, 0.09, 0.11},
 		{"once they no longer wait", calm, 4 * time.Second, 0.99, 1.01},
 		{"while calls wait for the disk", busyDisk, time.Second, 0.09, 0.11},
-		{"once the calls have ended", idle, 2 * sampleEvery, 0.99, 1.01},
+		{"once the calls have ended", idle, (idleSamples + 1) * sampleEvery, 0.99, 1.01},
 	} {
 		n.run(phase.settle, phase.sample)
 		if worked := n.run(5*time.Second, phase.sample)[CatchUp]; worked < phase.least || worked > phase.most {

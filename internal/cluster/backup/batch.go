@@ -31,9 +31,9 @@ type SmallState struct {
 	Body      []byte // valid until use returns
 }
 
-// ParallelBatches returns how many batches the job reads at a time. Only a point is urgent.
+// ParallelBatches returns how many batches the job reads at a time.
 func (j *Job) ParallelBatches() int {
-	if j.Link && !j.Fuzzy {
+	if j.Urgent {
 		return 8
 	}
 	return 1

@@ -49,6 +49,8 @@ type Job struct {
 	Removed []ident.GroupID
 	// Link says that the caller keeps the list in memory for the next backup. The file then has only what a restore needs.
 	Link bool
+	// Urgent is set for a point of a series, and not for its bases. It reads many more groups at a time.
+	Urgent bool
 }
 
 // Create writes the states of all groups, see Job.
@@ -109,7 +111,7 @@ func (j Job) Run(ctx context.Context, x *scheduler.Scope, w *Writer) (unlisted [
 		first = len(changed)
 	}
 	parallel := parallelReads
-	if j.Link {
+	if j.Urgent {
 		parallel = parallelLinkReads
 	}
 	for _, part := range [][]*Group{changed[:first], changed[first:]} {

@@ -57,7 +57,7 @@ func (w *wantedState) retry(node ident.NodeID) {
 // read implements backup.BatchSource. It waits for this node's budget for background work.
 func (b *batches) read(ctx context.Context, groups []ident.GroupID, use func([]backup.SmallState) error) error {
 	work := budget.Backups
-	if b.inventory.job.Link && !b.inventory.job.Fuzzy {
+	if b.inventory.job.Urgent {
 		work = budget.Points
 	}
 	return b.Health.Budget().Do(ctx, work, func() error { return b.readNow(ctx, groups, use) })

@@ -43,7 +43,8 @@ func (ctl *Backups) takeInventory(ctx context.Context, b *backupRun, nodes []ide
 			return ctl.askJournals(ctx, nodes, since)
 		})
 	}
-	in := &inventory{job: backup.Job{Base: b.on.Entries, Link: b.link}, counts: make(map[string]int)}
+	job := backup.Job{Base: b.on.Entries, Link: b.link, Urgent: b.link && !b.isBase()}
+	in := &inventory{job: job, counts: make(map[string]int)}
 	in.unused = make(map[string]int)
 	if in.table, err = b.table.complete(ctx); err != nil {
 		return nil, err

@@ -36,6 +36,8 @@ func (r *Reconciler) Serve(ctx context.Context, request []byte) ([]byte, error) 
 		return rpc.Handle(request[1:], rpc.Infallible(r.Directory.Usage))
 	case rpc.OpCopying:
 		return rpc.Handle(request[1:], rpc.Infallible(r.Snapshots.Copying))
+	case rpc.OpSuccession:
+		return rpc.Handle(request[1:], rpc.Infallible(r.Health.Confirm))
 	case rpc.OpSeeds:
 		return rpc.Handle(request[1:], r.serveSeeds)
 	case rpc.OpSizes:

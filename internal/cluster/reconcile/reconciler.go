@@ -99,6 +99,7 @@ func New(c Config) *Reconciler {
 // Start begins all work. It ends with the scope Config.Exec.
 func (r *Reconciler) Start() {
 	r.Lifecycle.SetMayLead(r.mayLead)
+	r.Exec.Background(r.leadOn)
 	r.Exec.Background(r.hostMembers)
 	r.Exec.Background(r.catchUpOnce)
 	r.Exec.Background(r.fetchFirstStates)

@@ -90,6 +90,7 @@ func (h *handover) pass(ctx context.Context) (again bool) {
 	inFlight := maps.Clone(h.inFlight)
 	h.mu.Unlock()
 	led := h.Directory.LeadingIf(func(info *engine.Info) bool { return !info.OnlyVoter && !inFlight[info.Group] })
+	led = slices.DeleteFunc(led, func(info engine.Info) bool { return h.Directory.StopsAsLeader(info.Group) })
 	count := min(len(h.sleeping), max(0, sleepingTransfers-len(inFlight)))
 	led, h.sleeping = append(led, h.sleeping[:count]...), h.sleeping[count:]
 	for i := 0; i < len(led) && ctx.Err() == nil; i++ {

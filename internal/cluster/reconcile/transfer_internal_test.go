@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -84,9 +85,9 @@ func TestPendingTransfersAreInOrder(t *testing.T) {
 	for _, g := range []ident.GroupID{9, 4, 9, 6} {
 		p.add(g)
 	}
-	for _, want := range []ident.GroupID{9, 4, 6, 0} {
-		if got, ok := p.take(); got != want || ok != (want != 0) || announced != ok {
-			t.Fatalf("got %d, %v, want %d; announced: %v", got, ok, want, announced)
+	for _, want := range [][]ident.GroupID{{9, 4}, {6}, {}} {
+		if got := p.take(2); !slices.Equal(got, want) || announced != (len(want) > 0) {
+			t.Fatalf("got %v, want %v; announced: %v", got, want, announced)
 		}
 	}
 }

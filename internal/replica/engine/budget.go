@@ -45,5 +45,4 @@ func (h *Health) adaptBudget() {
 	}
 	w.syncs, w.syncing = log.Rounds, log.Busy
 	h.budget.Policy.Observe(s)
-	debugBudget(h, s)
 }

@@ -60,6 +60,7 @@ type Transport interface {
 // HostConfig has the parts and settings of a host.
 type HostConfig struct {
 	Node      ident.NodeID
+	Boot      uint64 // identifies this process to the other nodes
 	Log       *wal.Log
 	Store     store.Store
 	Transport Transport
@@ -332,6 +333,7 @@ func (h *Host) Close() {
 	for _, m := range members {
 		m.applier.Leadership.StopLeading()
 	}
+	h.loader.saveTenure(members)
 	h.loader.saveApplied(members)
 	for _, m := range members {
 		m.applier.Stop()

@@ -58,8 +58,9 @@ type eventLoop struct {
 	freeWrites sync.Pool // of *pendingWrites
 	appender   durable.Appender
 	sender     messageSender
-	time       int64 // monotonic time, 0 until this iteration has read it
-	stalled    bool  // the disk hangs; see routes.KeepsLeadership
+	time       int64  // monotonic time, 0 until this iteration has read it
+	iteration  uint32 // counts them, and is never 0
+	stalled    bool   // the disk hangs; see routes.KeepsLeadership
 	// blocked is set while the log accepts no batch. The batch is kept and offered again in every iteration. Meanwhile
 	// entries of leaders and most proposals are refused, so that it stays small.
 	blocked        bool
@@ -141,7 +142,7 @@ func (l *eventLoop) iterate() (calls int, last bool) {
 // close refuses new events, handles those in the inbox and ends the loop.
 func (l *eventLoop) close() {
 	l.mu.Lock()
-	l.inbox.calls = append(l.inbox.calls, l.shutdown)
+	l.inbox.calls = append(l.inbox.calls, l.sleepBeforeClose, l.shutdown)
 	l.closed = true
 	l.mu.Unlock()
 	if l.host.config.Manual {
@@ -181,7 +182,7 @@ func (l *eventLoop) now() int64 {
 
 // handle steps the members that have events, and then collects their output.
 func (l *eventLoop) handle(in *inbox) {
-	l.time, l.drawn = 0, 0
+	l.time, l.drawn, l.iteration = 0, 0, max(1, l.iteration+1)
 	if l.blocked {
 		l.submit()
 	}

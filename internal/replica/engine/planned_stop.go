@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
@@ -149,6 +151,35 @@ func (m *member) hurryElection() {
 // may be very many, and the next call of each elects a leader at once. So they are only listed if their group uses
 // leases, which delay an election.
 func (h *Directory) SleepingLeaders() []Info {
-	return h.infosIf(func(c *residency.Common) bool { return c.Leads() && c.Leases },
+	all := h.infosIf(func(c *residency.Common) bool { return c.Leads() && c.Leases },
 		func(info *Info) bool { return info.Asleep && info.Role == consensus.Leader && !info.OnlyVoter })
+	return slices.DeleteFunc(all, func(info Info) bool { return h.StopsAsLeader(info.Group) })
+}
+
+// busyRate is the number of calls per second from which on a small object is handed over before a stop.
+const busyRate = 1
+
+// StopsAsLeader reports whether a member in memory is one of very many small objects that are seldom called. To hand
+// all of them over would overload the fleet, and few of them are called before this node is back.
+func (h *Directory) StopsAsLeader(g ident.GroupID) bool {
+	v := h.members.View()
+	m, counts := asMember(v.Member(g)), v.Counts()
+	v.Close()
+	if m == nil || counts.InMemory+counts.Unloaded <= manyMembers {
+		return false
+	}
+	a := &m.applier
+	commands, queries := m.traffic.Rates(h.exec.Monotonic())
+	isSmall := a.IsObject() && a.Snapshots.SnapshotSize() <= durable.LongSnapshot
+	return isSmall && a.Config().LeaseDrift == 0 && commands+queries < busyRate
+}
+
+// sleepBeforeClose puts the quiet members to sleep. They then log their marks, so the next start leaves them on disk.
+func (l *eventLoop) sleepBeforeClose() {
+	for _, m := range l.inOrder() {
+		if m.pace() == liveness.Quiet && m.fenced == 0 && m.core.SleepAlone() {
+			l.touch(m)
+		}
+	}
+	l.flush()
 }

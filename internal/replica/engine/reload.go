@@ -327,10 +327,10 @@ func (m *member) reloaded(err error) {
 	}
 	m.peers.nodes = u.AppendOthers(m.peers.inline[:0], h.node) // they were counted all the time
 	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
-	m.stay.visited = leaderless && h.memory.ExpectsVisits(m.spec.Type)
+	m.stay.visited = (leaderless || u.Common.Inherited) && h.memory.ExpectsVisits(m.spec.Type)
 	m.stay.loadedAt = secondOf(h.exec.Monotonic())
 	m.leaderBoot = u.Common.LeaderBoot
-	m.stay.examined = u.Common.Leads()
+	m.stay.examined = u.Common.Leads() && !u.Common.Inherited
 	m.stay.folds = slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return w.Folds })
 	m.log.marked = u.Work == residency.NoWork && h.Health.behind.Of(g) == nil
 	if m.applier.AwaitsRestore() { // openRestored could not find the member until now
@@ -351,6 +351,7 @@ func (m *member) reloaded(err error) {
 	}
 	for _, w := range waiters {
 		if w.Serve {
+			m.stay.calledIn = m.loop.iteration
 			m.election.serve(m, w.Then)
 		} else {
 			w.Then(nil)

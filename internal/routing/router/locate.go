@@ -196,6 +196,9 @@ func (r *Router) replyFor(g *catalog.Group) (LocateReply, error) {
 		return LocateReply{Type: g.Type}, nil
 	}
 	nodes := slices.Concat(g.ConfiguredNodes(), g.TargetNodes())
+	if others := slices.DeleteFunc(g.ConfiguredNodes(), func(n ident.NodeID) bool { return n == g.Preferred }); len(others) > 0 {
+		nodes = slices.Insert(nodes, 0, others[uint64(g.ID)*0x9e3779b97f4a7c15>>40%uint64(len(others))]) // all share the groups of a lost node
+	}
 	if g.Preferred != 0 {
 		nodes = slices.Insert(nodes, 0, g.Preferred)
 	}

@@ -111,6 +111,7 @@ const (
 	OpFailingTimers                       // api.About: the objects whose timers keep failing there
 	OpPlant                               // control.PlantRequest: the first states of restored groups
 	OpRefuseRelease7                      // as OpRefuse, for processes that release 8 still accepts
+	OpSuccession                          // engine.Succession: whether a process may lead on where its predecessor has led
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

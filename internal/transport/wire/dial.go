@@ -26,7 +26,7 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 	if h.fleet == 0 && !oneOff {
 		return nil, welcome{}, fmt.Errorf("%w: this node is in no fleet yet", ErrWrongFleet)
 	}
-	unlimited, retired := ctx, t.cfg.Retired.Digest()
+	unlimited := ctx
 	ctx, cancel := context.WithTimeoutCause(ctx, t.cfg.dialTimeout, errDialTimeout)
 	defer cancel()
 	raw, err := t.cfg.Dial(ctx, addr)
@@ -53,9 +53,6 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 	}
 	if differs {
 		err = t.exchangeRetired(unlimited, conn, false)
-	}
-	if err == nil && class == Calls && !oneOff && t.cfg.Retired.Digest() != retired {
-		err = errRetiredMeanwhile
 	}
 	if err == nil && class == Consensus {
 		err = t.probePath(unlimited, conn)

@@ -60,7 +60,7 @@ func (l *link) run() {
 			l.end(ErrUnknownNode)
 			return
 		}
-		known := l.newest.Load()
+		known, retired := l.newest.Load(), l.t.cfg.Retired.Digest()
 		conn, w, err := l.t.dial(l.ctx, addr, l.class, l.to, false)
 		if l.ctx.Err() != nil {
 			if err == nil {
@@ -82,6 +82,9 @@ func (l *link) run() {
 			pause = pauses.next()
 		} else {
 			clear(logged)
+			if l.class == Calls && l.t.cfg.Retired.Digest() != retired {
+				l.unreachable(errRetiredMeanwhile) // until serve takes later calls
+			}
 			known = w.boot
 			began := time.Now()
 			err = l.serve(conn, w, addr)

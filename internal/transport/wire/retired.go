@@ -19,7 +19,7 @@ const maxRetiredBytes = 1 << 20
 
 // errRetiredMeanwhile fails the calls that have waited for a connection, because a group that is retired by now may
 // have made them. The other callers try again.
-var errRetiredMeanwhile = errors.New("this node has just heard of retired groups, and connects again")
+var errRetiredMeanwhile = errors.New("this node has just heard of retired groups; try again")
 
 // Retired is a node's list of the groups that must never serve again, see package retired. Two nodes merge their lists
 // before they use a connection, so a node that was away can never have met the fleet without knowing them.

@@ -4,6 +4,7 @@ import (
 	"hash/crc32"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -51,7 +52,7 @@ func TestBothSidesKnowAllRetiredGroupsBeforeTheFirstCall(t *testing.T) {
 		answer, err := one.Call(soon(t), 2, []byte("list"))
 		if c.dialer != c.want { // one of the groups that it has heard of may have made this call
 			wantErr(t, err, ErrNotSent)
-			until(t, "it has connected again", func() bool {
+			until(t, "a later call succeeds", func() bool {
 				answer, err = one.Call(soon(t), 2, []byte("list"))
 				return err == nil
 			})
@@ -60,6 +61,24 @@ func TestBothSidesKnowAllRetiredGroupsBeforeTheFirstCall(t *testing.T) {
 			t.Errorf("%+v: the dialer has %q after %d merges, the acceptor %q: %v", c, here.Bytes(), here.merges, answer, err)
 		}
 	}
+}
+
+// growing is a list that gets another group whenever it is asked, as during a recovery of many groups.
+type growing struct {
+	letters
+	asked atomic.Uint64
+}
+
+func (g *growing) Digest() uint64 { return g.asked.Add(1) }
+
+func TestCallsConnectWhileGroupsKeepBeingRetired(t *testing.T) {
+	b := new(book)
+	one := open(t, b, 1, newRecorder(), func(c *Config) { c.Retired = new(growing) })
+	open(t, b, 2, answersWithList{newRecorder(), new(letters)}, func(c *Config) { c.Retired = new(letters) })
+	until(t, "a call succeeds", func() bool {
+		_, err := one.Call(soon(t), 2, []byte("list"))
+		return err == nil
+	})
 }
 
 // Its dialer may be about to join another fleet, in which the same IDs stand for other groups.

@@ -85,25 +85,28 @@ func (b *Behind) Noted() int {
 
 // Returned lists the groups of each node that is no longer gone, in ascending order.
 func (b *Behind) Returned(gone func(node uint64) bool) map[uint64][]ident.GroupID {
-	out := make(map[uint64][]ident.GroupID)
 	b.mu.Lock()
-	for node, count := range b.count {
-		if gone(node) {
-			continue
-		}
-		groups := make([]ident.GroupID, 0, count)
-		for g, nodes := range b.nodes {
-			if slices.Contains(nodes, node) {
-				groups = append(groups, g)
-			}
-		}
-		out[node] = groups
-	}
+	nodes := slices.Collect(maps.Keys(b.count))
 	b.mu.Unlock()
-	for _, groups := range out {
-		slices.Sort(groups)
+	out := make(map[uint64][]ident.GroupID)
+	for _, node := range slices.DeleteFunc(nodes, gone) {
+		out[node] = b.Without(node)
 	}
 	return out
+}
+
+// Without returns the groups that fell asleep without a node, in ascending order.
+func (b *Behind) Without(node uint64) []ident.GroupID {
+	b.mu.Lock()
+	groups := make([]ident.GroupID, 0, b.count[node])
+	for g, nodes := range b.nodes {
+		if slices.Contains(nodes, node) {
+			groups = append(groups, g)
+		}
+	}
+	b.mu.Unlock()
+	slices.Sort(groups)
+	return groups
 }
 
 // LookAgain is called when a node is back, or was lost.

@@ -55,12 +55,13 @@ type Peer struct {
 	NoTransfers  bool // see Heartbeat
 
 	guest       guest
-	justStopped bool  // since the last Check
-	unheard     bool  // its last heartbeat said so
-	unheardAt   int64 // since when its heartbeats have said so
-	members     int   // how many members here have a peer on that node
-	clockAt     int64 // time of the heartbeat that showed the clock
-	agreed      int64 // like Clock, for Heartbeat.Agreed
+	boots       [4]uint64 // the last processes that were heard of, the newest first
+	justStopped bool      // since the last Check
+	unheard     bool      // its last heartbeat said so
+	unheardAt   int64     // since when its heartbeats have said so
+	members     int       // how many members here have a peer on that node
+	clockAt     int64     // time of the heartbeat that showed the clock
+	agreed      int64     // like Clock, for Heartbeat.Agreed
 	vitals      Vitals
 	expected    uint64 // the process that Expects was last asked about
 	expectedAt  int64  // when it was first asked about it
@@ -164,6 +165,7 @@ func (l *Peers) HeardLeader(node ident.NodeID, boot uint64, now int64) (returned
 	if p := l.peers[node]; p != nil && (!p.Stopped || p.Boot != boot) {
 		if p.Boot == 0 {
 			p.Boot = boot
+			p.hearOf(boot)
 		}
 		returned = p.Down
 		p.Heard, p.Down = max(p.Heard, now), false
@@ -184,6 +186,7 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 	}
 	returned, restarted = p.Down, p.Boot != 0 && p.Boot != boot
 	if p.Boot != boot {
+		p.hearOf(boot)
 		p.Rules = 0 // it may run another program now
 		p.HasVitals, p.Slow = false, false
 		p.Stopping, p.Stopped, p.justStopped = false, false, false
@@ -207,6 +210,26 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 		p.Rules, p.vitals, p.HasVitals, p.Slow = beat.Rules, beat.Vitals, beat.hasVitals, beat.Cause != NotSlow
 	}
 	return true, returned, restarted
+}
+
+func (p *Peer) hearOf(boot uint64) {
+	if !slices.Contains(p.boots[:], boot) {
+		copy(p.boots[1:], p.boots[:])
+		p.boots[0] = boot
+	}
+}
+
+// Succeeds reports whether the process to of a node is the first one that this node has heard of since the process
+// from. The question counts as hearing of it.
+func (l *Peers) Succeeds(node ident.NodeID, from, to uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p := l.peers[node]
+	if p == nil || from == 0 {
+		return false
+	}
+	p.hearOf(to)
+	return p.boots[0] == to && p.boots[1] == from
 }
 
 // ConfirmStop marks a node as down if it has announced a stop. It reports whether that is news.

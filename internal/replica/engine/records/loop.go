@@ -19,9 +19,14 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
-// outlookTimeout is how long a record waits for the outlook after its last entry. Then it is loaded, and finds out by
-// itself. If the leader's node has died, that is known by then.
-const outlookTimeout = liveness.NodeTimeout + 2*liveness.HeartbeatInterval
+const (
+	// outlookTimeout is how long a record waits for the outlook after its last entry. Then it is loaded, and finds out
+	// by itself. If the leader's node has died, that is known by then.
+	outlookTimeout = liveness.NodeTimeout + 2*liveness.HeartbeatInterval
+	// outlookWaits is how often it waits so long while the leader's process runs. That leader is most likely
+	// overloaded, and followers that ask it would make that worse.
+	outlookWaits = 4
+)
 
 // A Driver is what records need from their event loop.
 type Driver interface {
@@ -58,6 +63,7 @@ type awaitedOutlook struct {
 	group ident.GroupID
 	index uint64
 	until int64 // monotonic
+	waits int   // how many more times it may wait
 }
 
 // A step is what a record has decided to do for a message.
@@ -142,10 +148,10 @@ func (l *Loop) decide(m *residency.Message, outlook *Outlook) bool {
 		return false
 	}
 	next := &s.Next
-	if leaderIsGone && next.Leader != 0 && next.State.Term == c.Term { // the message is from a process that has ended
-		return false
+	if leaderIsGone && next.Leader != 0 && next.State.Term == c.Term && !l.Node.Peers.Runs(from, m.Boot) {
+		return false // the message is from a process that has ended, and not from its successor
 	}
-	if s.newLeader = next.Leader != c.Leader || next.State.Term != c.Term; s.newLeader {
+	if s.newLeader = leaderIsGone || next.Leader != c.Leader || next.State.Term != c.Term; s.newLeader {
 		c.LeaderNode, c.LeaderBoot = 0, 0
 		if next.Leader != 0 {
 			c.LeaderNode, c.LeaderBoot = from, m.Boot
@@ -231,7 +237,7 @@ func (l *Loop) Synced(w *Write, durable bool) {
 // finish answers the message of a step that has taken effect.
 func (l *Loop) finish(g ident.GroupID, s *step) {
 	if s.awaits {
-		l.awaitOutlook(g, s.Next.Last)
+		l.awaitOutlook(g, s.Next.Last, outlookWaits-1)
 	}
 	l.noteBehind(g, s)
 	if s.newLeader {
@@ -262,14 +268,14 @@ func (l *Loop) Greet(g ident.GroupID) {
 	if !d.AwaitsFirstEntry() {
 		return
 	}
-	l.awaitOutlook(g, d.Index)
+	l.awaitOutlook(g, d.Index, 0)
 	if record := d.Raft(); record.Leader != 0 {
 		l.Driver.Send(d.Common.LeaderNode, g, new(record.Greeting()))
 	}
 }
 
-func (l *Loop) awaitOutlook(g ident.GroupID, index uint64) {
-	l.awaited = append(l.awaited, awaitedOutlook{g, index, l.Driver.Now() + int64(outlookTimeout)})
+func (l *Loop) awaitOutlook(g ident.GroupID, index uint64, waits int) {
+	l.awaited = append(l.awaited, awaitedOutlook{g, index, l.Driver.Now() + int64(outlookTimeout), waits})
 }
 
 // Tick loads the members that have waited too long for an outlook.
@@ -277,8 +283,18 @@ func (l *Loop) Tick() {
 	for len(l.awaited) > 0 && l.awaited[0].until <= l.Driver.Now() {
 		a := l.awaited[0]
 		l.awaited = l.awaited[1:]
-		if l.Node.Members.GiveUpOutlook(a.group, a.index, l.Node.RoughNow()) {
+		if a.waits > 0 && l.awaitsRunningLeader(&a) {
+			l.awaitOutlook(a.group, a.index, a.waits-1)
+		} else if l.Node.Members.GiveUpOutlook(a.group, a.index, l.Node.RoughNow()) {
 			l.Node.Load(a.group)
 		}
 	}
+}
+
+func (l *Loop) awaitsRunningLeader(a *awaitedOutlook) bool {
+	v := l.Node.Members.View()
+	defer v.Close()
+	n, c := v.Unloaded(a.group)
+	waits := n != nil && n.Work == residency.WorkUnknown && n.Last() == a.index
+	return waits && l.Node.Peers.Runs(c.LeaderNode, c.LeaderBoot)
 }

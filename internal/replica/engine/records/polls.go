@@ -14,9 +14,10 @@ import (
 
 const (
 	// pollTick is how often open polls are looked at. One that has waited for a whole tick asks all voters, and it
-	// fails after pollTicks.
+	// fails after pollTicks. It waits as long as a leader waits for its quorum, because a load would only slow down an
+	// overloaded fleet further.
 	pollTick  = 25 * time.Millisecond
-	pollTicks = 10
+	pollTicks = 40
 	// fastFor is how long the nodes that have answered first are the only ones to be asked.
 	fastFor = 100 * time.Millisecond
 )
@@ -97,14 +98,21 @@ func (ps *Polls) ask(g ident.GroupID, p *poll, voters []consensus.Member) {
 
 // Step takes an encoded message from a node, and reports whether it was an answer to an open poll.
 func (ps *Polls) Step(from ident.NodeID, g ident.GroupID, body []byte) bool {
-	if len(body) == 0 || consensus.MessageKind(body[0]) != consensus.MsgHeartbeatReply {
-		return false
-	}
 	var msg consensus.Message
 	ps.mu.Lock()
 	p := ps.open[g]
-	if p == nil || msg.Decode(body) != nil || !p.Step(uint64(from), &msg) {
+	if p == nil || msg.Decode(body) != nil {
 		ps.mu.Unlock()
+		return false
+	}
+	if !p.Step(uint64(from), &msg) {
+		deposed := msg.Term > p.Term
+		if deposed {
+			delete(ps.open, g)
+		}
+		if ps.mu.Unlock(); deposed {
+			p.done(false)
+		}
 		return false
 	}
 	if p.askedAll {

@@ -182,7 +182,7 @@ func (t *Table) BeginPoll(g ident.GroupID, memory *Memory, admit func(*Unloaded)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	row := t.unloaded.row(g)
-	if row == nil || row.stage != OnDisk || row.Open > 0 || row.Work != NoWork {
+	if row == nil || row.stage != OnDisk || row.Open > 0 || row.Work != NoWork || t.closed() {
 		return nil
 	}
 	u := new(t.unloaded.member(row))
@@ -195,4 +195,28 @@ func (t *Table) BeginPoll(g ident.GroupID, memory *Memory, admit func(*Unloaded)
 	row.LeftAt = memory.UnloadedEarly()
 	u.Numbers = row.Numbers
 	return u
+}
+
+// LeadOn makes a record without a leader the leader of its term again, and reports whether it did. It must still be
+// idle at the term and index that it had as the leader. admit runs while the table is locked.
+func (t *Table) LeadOn(g ident.GroupID, here ident.NodeID, was consensus.Rested, admit func(*Unloaded) bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	row := t.unloaded.row(g)
+	if row == nil || row.stage != OnDisk || row.Open > 0 || row.Work != NoWork || row.Index != was.Index || t.closed() {
+		return false
+	}
+	u := Unloaded{Nodes: *valueOf(&t.unloaded.nodes, row.nodes), Common: t.unloaded.commonOf(row)}
+	c := u.Common
+	if c.Leader != 0 || c.Term != was.Term || c.LastTerm != was.Term || !c.Follows || c.Changing || !admit(&u) {
+		return false
+	}
+	row.Round = was.Round
+	t.unloaded.change(row, func(c *Common) {
+		c.Leader, c.LeaderNode, c.Inherited = consensus.MemberID(c.Member), here, true
+	})
+	if t.unloaded.commonOf(row).Serves() {
+		t.leaders++
+	}
+	return true
 }

@@ -7,9 +7,9 @@ package residency
 import (
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/base/barging"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -21,7 +21,7 @@ type Table struct {
 	closed func() bool
 	listed func(m Member, inMemory bool)
 
-	mu           sync.RWMutex
+	mu           barging.RWMutex // every call and every message takes it
 	members      map[ident.GroupID]Member
 	left         int // how many have left that map since it was allocated
 	unloaded     unloadedTable

@@ -68,6 +68,7 @@ type Common struct {
 	Leader      consensus.MemberID // of the term, 0 if the group has to elect one
 	LeaderNode  ident.NodeID
 	LeaderBoot  uint64 // of the leader's process
+	Inherited   bool   // it has led since before the start, so this build has never loaded it
 	Changing    bool   // its disk may be ahead of all this, see Table.Hold
 	Sealed      uint64
 	Leases      bool // the group uses leases; known only if the member was loaded before
