@@ -218,12 +218,10 @@ func (n *Node) close() error {
 	if err := n.closeAdmin(); err != nil {
 		n.log.Debug("the admin API did not end in time", "error", err)
 	}
-	if n.peers != nil && n.peers.Gossip != nil {
-		if err := n.peers.Gossip.Leave(leaveTimeout); err != nil {
-			n.log.Debug("the fleet was not told of the leave", "error", err)
-		}
-		errs = append(errs, n.peers.Gossip.Close())
-	}
+	// The node serves no calls any more, and its groups elect other leaders only once the host is closed. So that must
+	// not wait for gossip.
+	left := make(chan error, 1)
+	n.exec.Go(func() { left <- n.leaveGossip() })
 	errs = append(errs, n.withHookTimeout(n.exec.Wait))
 	finishTransfers()
 	if n.host != nil {
@@ -232,6 +230,8 @@ func (n *Node) close() error {
 	if n.wire != nil {
 		errs = append(errs, n.wire.Close())
 	}
+	gossipErr, _ := scheduler.Await(context.Background(), n.exec, left)
+	errs = append(errs, gossipErr)
 	if n.bootstrap != nil && n.bootstrap.Starts != nil {
 		errs = append(errs, n.bootstrap.Starts.Save())
 	}
@@ -243,6 +243,16 @@ func (n *Node) close() error {
 		errs = append(errs, n.store.Close())
 	}
 	return errors.Join(errs...)
+}
+
+func (n *Node) leaveGossip() error {
+	if n.peers == nil || n.peers.Gossip == nil {
+		return nil
+	}
+	if err := n.peers.Gossip.Leave(leaveTimeout); err != nil {
+		n.log.Debug("the fleet was not told of the leave", "error", err)
+	}
+	return n.peers.Gossip.Close()
 }
 
 // hookTimeout is how long Close waits for hooks in each of its steps.

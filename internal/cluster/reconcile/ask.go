@@ -37,7 +37,7 @@ func (r *Reconciler) Serve(ctx context.Context, request []byte) ([]byte, error) 
 	case rpc.OpCopying:
 		return rpc.Handle(request[1:], rpc.Infallible(r.Snapshots.Copying))
 	case rpc.OpSuccession:
-		return rpc.Handle(request[1:], rpc.Infallible(r.Health.Confirm))
+		return rpc.Handle(request[1:], rpc.Infallible(r.Directory.Confirm))
 	case rpc.OpSeeds:
 		return rpc.Handle(request[1:], r.serveSeeds)
 	case rpc.OpSizes:

@@ -75,9 +75,13 @@ type Confirmation struct {
 }
 
 // Confirm answers the Succession of another node. It never confirms two successors of one process.
-func (h *Health) Confirm(s Succession) Confirmation {
-	changed := h.behind.Without(uint64(s.Node))
-	if !h.peers.Succeeds(s.Node, s.From, s.To) || len(changed) > mostChanged {
+func (h *Directory) Confirm(s Succession) Confirmation {
+	var changed []ident.GroupID
+	for _, info := range h.LeadingIf(func(*Info) bool { return true }) { // first, because they are falling asleep
+		changed = append(changed, info.Group)
+	}
+	changed = append(changed, h.health.behind.Without(uint64(s.Node))...)
+	if !h.health.peers.Succeeds(s.Node, s.From, s.To) || len(changed) > mostChanged {
 		return Confirmation{}
 	}
 	return Confirmation{Confirmed: true, Changed: changed}

@@ -48,6 +48,7 @@ type eventLoop struct {
 	taken      inbox // the other half of the double buffer
 	members    loopSchedule
 	touched    []*member         // members that may have output
+	called     []*member         // see member.awaitsCall
 	gathering  []*member         // members whose commands gather, see mustGather
 	hasty      bool              // other goroutines did not go first, see run
 	applies    []func()          // for the apply workers, see enqueueCommitted
@@ -58,9 +59,8 @@ type eventLoop struct {
 	freeWrites sync.Pool // of *pendingWrites
 	appender   durable.Appender
 	sender     messageSender
-	time       int64  // monotonic time, 0 until this iteration has read it
-	iteration  uint32 // counts them, and is never 0
-	stalled    bool   // the disk hangs; see routes.KeepsLeadership
+	time       int64 // monotonic time, 0 until this iteration has read it
+	stalled    bool  // the disk hangs; see routes.KeepsLeadership
 	// blocked is set while the log accepts no batch. The batch is kept and offered again in every iteration. Meanwhile
 	// entries of leaders and most proposals are refused, so that it stays small.
 	blocked        bool
@@ -182,7 +182,11 @@ func (l *eventLoop) now() int64 {
 
 // handle steps the members that have events, and then collects their output.
 func (l *eventLoop) handle(in *inbox) {
-	l.time, l.drawn, l.iteration = 0, 0, max(1, l.iteration+1)
+	l.time, l.drawn = 0, 0
+	for _, m := range l.called {
+		m.awaitsCall = false
+	}
+	l.called = emptied(l.called)
 	if l.blocked {
 		l.submit()
 	}

@@ -52,9 +52,12 @@ type member struct {
 	term uint64
 	role consensus.Role
 
-	listing     roster.Place // here it needs no padding
-	touched     bool         // it is in eventLoop.touched
-	campaigns   bool         // as soon as the group's first state is durable, see LoadState
+	listing roster.Place // here it needs no padding
+	touched bool         // it is in eventLoop.touched
+	// awaitsCall is set for the iteration in which the member is loaded for a call, which only reaches it in the next
+	// one. If a node that is short of memory unloaded it meanwhile, the call would load it again and again.
+	awaitsCall  bool
+	campaigns   bool // as soon as the group's first state is durable, see LoadState
 	leaseChange leaseChange
 
 	appliedAt  uint64 // last index that the apply worker reported

@@ -351,7 +351,7 @@ func (m *member) reloaded(err error) {
 	}
 	for _, w := range waiters {
 		if w.Serve {
-			m.stay.calledIn = m.loop.iteration
+			m.awaitsCall, m.loop.called = true, append(m.loop.called, m)
 			m.election.serve(m, w.Then)
 		} else {
 			w.Then(nil)

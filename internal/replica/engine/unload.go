@@ -54,7 +54,6 @@ type residence struct {
 	visited  bool        // it was probably loaded only for a visit, see ExpectVisits
 	examined bool        // it leads on without a new entry, so the findings about its tables still hold
 	folds    bool        // it was loaded to take a snapshot
-	calledIn uint32      // the iteration of its event loop in which it was loaded for a call, see awaitsCall
 	loadedAt uint32      // see secondOf; 0 if it was never unloaded
 }
 
@@ -87,13 +86,9 @@ func (m *member) idle() bool {
 // isUnused reports whether no call, watched query or hook needs the member.
 func (m *member) isUnused() bool {
 	changesLeader := m.handover.Awaited() || m.campaigns || len(m.election.electing) > 0
-	hasCalls := m.awaitsCall() || !m.queue.isEmpty() || m.inflight.Len() > 0 || m.reads.Arrived()+m.reads.Len() > 0
+	hasCalls := m.awaitsCall || !m.queue.isEmpty() || m.inflight.Len() > 0 || m.reads.Arrived()+m.reads.Len() > 0
 	return m.fenced == 0 && !changesLeader && !hasCalls && m.leaseChange == (leaseChange{}) && !m.applier.ServesProgram()
 }
-
-// awaitsCall reports whether the call that the member was loaded for may still be in the inbox. If the member were
-// unloaded now, that call would load it again, which a node that is short of memory could repeat forever.
-func (m *member) awaitsCall() bool { return m.stay.calledIn == m.loop.iteration }
 
 // onlyFollows reports whether the member's record would do its whole job: the leader looks after whatever is pending.
 func (m *member) onlyFollows() bool {

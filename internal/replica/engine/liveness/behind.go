@@ -3,8 +3,8 @@ package liveness
 import (
 	"maps"
 	"slices"
-	"sync"
 
+	"github.com/raftfleet/raftfleet/internal/base/barging"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -12,7 +12,7 @@ import (
 // were gone. Such a member may lack entries, see consensus.Core.Behind. When its node is back, it must get them. There
 // may be very many such groups, so Next hands them out a few at a time.
 type Behind struct {
-	mu      sync.Mutex
+	mu      barging.RWMutex
 	nodes   map[ident.GroupID][]uint64 // the nodes that were gone
 	notes   map[ident.GroupID][]byte   // see SetNote
 	count   map[uint64]int             // how many groups list each node
@@ -55,8 +55,8 @@ func (b *Behind) Set(g ident.GroupID, nodes []uint64, gone func(node uint64) boo
 
 // Of returns what Set has recorded.
 func (b *Behind) Of(g ident.GroupID) []uint64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	b.mu.RLock()
+	defer b.mu.RUnlock()
 	return b.nodes[g]
 }
 
@@ -71,15 +71,15 @@ func (b *Behind) SetNote(g ident.GroupID, note []byte) {
 
 // Note returns what SetNote has recorded, or nil.
 func (b *Behind) Note(g ident.GroupID) []byte {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	b.mu.RLock()
+	defer b.mu.RUnlock()
 	return b.notes[g]
 }
 
 // Noted returns how many groups have a note.
 func (b *Behind) Noted() int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	b.mu.RLock()
+	defer b.mu.RUnlock()
 	return len(b.notes)
 }
 
@@ -97,14 +97,14 @@ func (b *Behind) Returned(gone func(node uint64) bool) map[uint64][]ident.GroupI
 
 // Without returns the groups that fell asleep without a node, in ascending order.
 func (b *Behind) Without(node uint64) []ident.GroupID {
-	b.mu.Lock()
+	b.mu.RLock()
 	groups := make([]ident.GroupID, 0, b.count[node])
 	for g, nodes := range b.nodes {
 		if slices.Contains(nodes, node) {
 			groups = append(groups, g)
 		}
 	}
-	b.mu.Unlock()
+	b.mu.RUnlock()
 	slices.Sort(groups)
 	return groups
 }

@@ -7,11 +7,11 @@ package liveness
 import (
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/barging"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -30,7 +30,7 @@ type Peers struct {
 	heardFull  atomic.Int64 // time of the last heartbeat from a full disk
 	heardShort atomic.Int64 // and from a node that is short of memory
 
-	mu      sync.Mutex
+	mu      barging.RWMutex
 	peers   map[ident.NodeID]*Peer
 	checked int64          // time of the last Check
 	down    []ident.NodeID // at that time
@@ -75,8 +75,8 @@ func (l *Peers) Init(here ident.NodeID) { l.here, l.peers = here, make(map[ident
 
 // Of returns what is known of a node.
 func (l *Peers) Of(node ident.NodeID) Peer {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.mu.RLock()
+	defer l.mu.RUnlock()
 	if p := l.peers[node]; p != nil {
 		return *p
 	}
@@ -328,8 +328,8 @@ func (t Tally) Quorum() bool { return 2*t.Up > t.All }
 
 // Tally counts voters by what is known of their nodes.
 func (l *Peers) Tally(voters []consensus.Member) Tally {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.mu.RLock()
+	defer l.mu.RUnlock()
 	t := Tally{All: len(voters)}
 	for _, v := range voters {
 		if node := ident.NodeID(v.Node); node == l.here {

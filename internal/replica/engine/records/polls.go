@@ -3,10 +3,10 @@ package records
 import (
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/barging"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
@@ -28,7 +28,7 @@ type Polls struct {
 	Exec scheduler.Exec
 	Send func(to ident.NodeID, g ident.GroupID, msg consensus.Message) // must not block
 
-	mu        sync.Mutex
+	mu        barging.RWMutex
 	open      map[ident.GroupID]*poll
 	ticking   bool
 	fast      []uint64 // the nodes that were the first to answer polls which asked all voters
