@@ -52,7 +52,7 @@ const (
 
 	// Calls count as waiting if their mean wait for an event loop exceeds longWait, or if a sync of the log takes both
 	// longSync and twice its usual time.
-	longWait = 2 * time.Millisecond
+	longWait = 5 * time.Millisecond
 	longSync = 20 * time.Millisecond
 	// idleSamples is how many samples without calls make a node idle. Fewer may mean that its event loops are far behind.
 	idleSamples = 5

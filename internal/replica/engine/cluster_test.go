@@ -107,7 +107,7 @@ func (c *cluster) start(id ident.NodeID) {
 	host, err := NewHost(HostConfig{
 		Node: id, Log: n.log, Store: n.store, Transport: n, Types: c.types, Logger: logger, Tick: 10 * time.Millisecond,
 		Program: max(1, c.programs[id]), Rules: c.rules[id], MemberMemory: c.memory, StuckAfter: c.stuckAfter,
-		Exec: setClock{scheduler.System, &n.wall}, Indexes: c.indexes,
+		Exec: setClock{scheduler.System, &n.wall}, Indexes: c.indexes, Boot: n.boot + 1,
 	})
 	if err != nil {
 		c.t.Fatal(err)

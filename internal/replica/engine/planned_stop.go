@@ -124,6 +124,10 @@ func (m *member) hurryElection() {
 	if until := h.restartUntil.Load(); until == 0 || m.loop.now() > until || m.turnAt > m.loop.now() {
 		return
 	}
+	if news := h.restartUntil.Load() - int64(restartWindow); m.core.Role() == consensus.PreCandidate &&
+		m.loop.now() > news+int64(liveness.NodeTimeout) {
+		return // all voters have the news by now, so its requests only wait for their answers
+	}
 	r, voters := m.openRare(), h.peers.Tally(m.core.Configuration().Voters)
 	if r.hurrying || r.hurried >= maxHurried || !voters.Quorum() {
 		return
