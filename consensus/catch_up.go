@@ -49,9 +49,9 @@ func (u *CatchUp) Step(node uint64, m *Message) CatchUpAnswer {
 	return Unrelated
 }
 
-// Confirmation returns a message that needs no answer, for a follower that has the whole log. Send it once no member
+// Notice returns a message that needs no answer, for a follower that has the whole log. Send it once no member
 // is behind, so that the follower stops watching for their nodes.
-func (u *CatchUp) Confirmation(to MemberID) Message {
+func (u *CatchUp) Notice(to MemberID) Message {
 	return Message{Kind: MsgHeartbeat, From: u.Leader, To: to, Term: u.Term, Commit: u.Last, LogTerm: u.Term}
 }
 
@@ -69,18 +69,23 @@ func (c *Core) CatchUp(node uint64) (CatchUp, bool) {
 // log has grown meanwhile, or if the member no longer sleeps as the leader of that term.
 func (c *Core) CaughtUp(u *CatchUp) bool {
 	now, ok := c.CatchUp(u.Follower.Node)
-	if now.Round = u.Round; !ok || now != *u {
+	if !ok || !now.Same(u) {
 		return false
 	}
-	c.behind = Without(c.behind, u.Follower.Node)
+	c.behind = u.StillBehind(c.behind)
 	return true
 }
 
-// Without returns a new list of the nodes other than one, or nil if there are none.
-func Without(nodes []uint64, node uint64) (others []uint64) {
-	for _, n := range nodes {
-		if n != node {
-			others = append(others, n)
+// Same reports whether two values are about the same follower and the same log of a leader.
+func (u *CatchUp) Same(v *CatchUp) bool {
+	return u.Leader == v.Leader && u.Follower == v.Follower && u.Term == v.Term && u.Last == v.Last
+}
+
+// StillBehind returns a copy of a result of Core.Behind without the follower's node. It is nil if no node is left.
+func (u *CatchUp) StillBehind(nodes []uint64) (others []uint64) {
+	for _, node := range nodes {
+		if node != u.Follower.Node {
+			others = append(others, node)
 		}
 	}
 	return others

@@ -22,8 +22,8 @@ func TestACatchUpBringsARecordUpToDate(t *testing.T) {
 		t.Errorf("the follower ends as %+v", follower)
 	}
 	exchange(u.Probe(), Complete)
-	if step, ok := follower.Step(new(u.Confirmation(3))); !ok || step.Sync || step.Reply.Kind != 0 {
-		t.Errorf("a confirmation causes %+v", step)
+	if step, ok := follower.Step(new(u.Notice(3))); !ok || step.Sync || step.Reply.Kind != 0 {
+		t.Errorf("a notice causes %+v", step)
 	}
 
 	for what, change := range map[string]func(*Message){

@@ -19,7 +19,7 @@ type peer struct {
 	activeBefore  bool  // heard in the interval before that
 	heardAt       int   // electionElapsed when it was last heard
 	probe         bool  // send an append even without entries
-	unanswered    uint8 // heartbeats that were due since it was last heard, see sendDueHeartbeats
+	unanswered    uint8 // heartbeats that were due since it was last heard, see remind
 	slept         bool  // answered the present MsgSleep
 	fast          bool  // it was in the quorum that confirmed the last reads, see askFastPeers
 	roundSeen     uint64

@@ -3,8 +3,8 @@ package consensus
 // Rested is what a sleeping member must know, beside its disk, to sleep on after its Core was given up. So a caller can keep many
 // members that do nothing in little memory.
 //
-// It is valid only as long as the process lives, and as long as nothing else uses the member's disk. After a restart the zero value
-// is right: the member then knows no leader.
+// It is valid only as long as nothing else uses the member's disk. So after a restart the zero value is right, and the
+// member knows no leader, unless the caller can prove that no other process has run from that disk or from a copy.
 type Rested struct {
 	Leader MemberID // of Term; may be the member itself. 0 if it is gone: the member then goes on as after a restart
 	Term   uint64

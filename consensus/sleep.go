@@ -15,7 +15,8 @@ type sleepProgress struct {
 }
 
 // Behind returns the nodes of members that may lack entries, because they were gone when this member fell asleep. When one of them is back, the
-// caller must wake the leader, or another member if the leader is gone. It is empty while the member is awake.
+// caller must wake the leader or run a CatchUp, or wake another member if the leader is gone. It is empty while the
+// member is awake.
 func (c *Core) Behind() []uint64 { return c.behind }
 
 // gone reports whether the group can sleep without a member.

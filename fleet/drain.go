@@ -124,7 +124,7 @@ func (n *Node) Shutdown(ctx context.Context, progress func(view.DrainProgress)) 
 	return errors.Join(err, n.Close())
 }
 
-// giveUpLeaderships transfers all leaderships to nodes that stay. It says first that this node stops, because the others would give
+// giveUpLeaderships transfers its leaderships to nodes that stay. It says first that this node stops, because the others would give
 // it back the groups that it should lead, and their callers would wait for an election when it has stopped.
 func (n *Node) giveUpLeaderships() {
 	if n.peers.Gossip != nil {

@@ -11,6 +11,9 @@ const (
 	writing = 1 << 30
 	// wanted keeps new readers out while a writer waits for the present ones.
 	wanted = 1 << 29
+	// starving keeps them out until a writer has the lock. A writer sets it once it has slept in vain a few times.
+	starving = 1 << 28
+	patience = 3
 	// spins is how often a goroutine tries before it sleeps. That takes about a microsecond, which outlasts most holders.
 	spins = 1000
 )
@@ -28,14 +31,18 @@ func (m *RWMutex) Lock() {
 	}
 }
 
-func (m *RWMutex) tryLock() bool {
+func (m *RWMutex) tryLock(sleeps int) bool {
+	claim := int32(wanted)
+	if sleeps >= patience {
+		claim |= starving
+	}
 	for {
 		switch s := m.state.Load(); {
-		case s&^wanted == 0:
+		case s&^(wanted|starving) == 0:
 			if m.state.CompareAndSwap(s, writing) {
 				return true
 			}
-		case s&(writing|wanted) != 0 || m.state.CompareAndSwap(s, s|wanted):
+		case s&writing != 0 || s&claim == claim || m.state.CompareAndSwap(s, s|claim):
 			return false
 		}
 	}
@@ -49,12 +56,12 @@ func (m *RWMutex) Unlock() {
 
 // RLock locks m for reading. A reader must not lock it again.
 func (m *RWMutex) RLock() {
-	if !m.tryRLock() {
+	if !m.tryRLock(0) {
 		m.await((*RWMutex).tryRLock)
 	}
 }
 
-func (m *RWMutex) tryRLock() bool {
+func (m *RWMutex) tryRLock(int) bool {
 	for {
 		s := m.state.Load()
 		if s&(writing|wanted) != 0 {
@@ -68,18 +75,18 @@ func (m *RWMutex) tryRLock() bool {
 
 // RUnlock ends an RLock.
 func (m *RWMutex) RUnlock() {
-	if m.state.Add(-1) == wanted && m.released.Load() != nil {
-		m.state.CompareAndSwap(wanted, 0) // nobody must wait until a sleeping writer runs
+	if m.state.Add(-1)&^starving == wanted && m.released.Load() != nil {
+		m.state.CompareAndSwap(wanted, 0) // readers should not have to wait until a sleeping writer runs
 		m.wakeAll()
 	}
 }
 
 // await returns once try has succeeded. A goroutine sleeps only if it has failed again after it has shown its channel,
 // so the holder that made it fail finds that channel.
-func (m *RWMutex) await(try func(*RWMutex) bool) {
-	for {
+func (m *RWMutex) await(try func(m *RWMutex, sleeps int) bool) {
+	for sleeps := 0; ; sleeps++ {
 		for range spins {
-			if try(m) {
+			if try(m, sleeps) {
 				return
 			}
 		}
@@ -89,7 +96,7 @@ func (m *RWMutex) await(try func(*RWMutex) bool) {
 				continue
 			}
 		}
-		if try(m) {
+		if try(m, sleeps) {
 			return
 		}
 		<-*released

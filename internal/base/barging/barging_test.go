@@ -65,3 +65,23 @@ func TestAWaitingWriterKeepsNewReadersOut(t *testing.T) {
 		}
 	})
 }
+
+// The reader takes the lock again at once, so it is always there before the writer has woken up.
+func TestAReaderCannotStarveAWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m RWMutex
+		var wrote atomic.Bool
+		m.RLock()
+		go func() { m.Lock(); wrote.Store(true); m.Unlock() }()
+		for turns := 0; !wrote.Load(); turns++ {
+			if turns > patience+1 {
+				t.Error("the writer still waits")
+				break
+			}
+			synctest.Wait()
+			m.RUnlock()
+			m.RLock()
+		}
+		m.RUnlock()
+	})
+}

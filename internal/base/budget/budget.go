@@ -2,7 +2,7 @@
 //
 // A loop of background work runs each piece through [Budget.Do], which charges the time that the piece has taken. That
 // time includes waits for the CPU, the disk and other nodes, so work slows down wherever the bottleneck is. The budget
-// halves whenever calls have had to wait, and grows while they do not. A node without calls sets no limit.
+// shrinks whenever calls have had to wait, and grows while they do not. A node without calls sets no limit.
 //
 // Work that a waiting call needs is not background work, and must not be charged.
 package budget

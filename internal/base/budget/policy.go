@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -86,6 +87,7 @@ type account struct {
 func (p *Policy) Observe(s Sample) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.usualSync = cmp.Or(p.usualSync, s.Sync)
 	slowDisk := s.Sync > max(longSync, 2*p.usualSync)
 	if s.Sync > 0 {
 		p.usualSync += (s.Sync - p.usualSync) / syncMemory

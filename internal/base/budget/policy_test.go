@@ -80,8 +80,7 @@ func TestWorkYieldsToCallsAndRecovers(t *testing.T) {
 
 func TestADiskThatIsAlwaysSlowLimitsNothing(t *testing.T) {
 	n := newNode(10*time.Millisecond, CatchUp)
-	n.run(2*time.Minute, busyDisk)
-	if worked := n.run(time.Second, busyDisk)[CatchUp]; worked < 0.99 {
+	if worked := n.run(10*time.Second, busyDisk)[CatchUp]; worked < 0.99 {
 		t.Errorf("the loop works for %.2f of the time", worked)
 	}
 }

@@ -94,7 +94,7 @@ func (r *Reconciler) takeSteps(ctx context.Context, looks <-chan look, idle chan
 }
 
 // needsNoWorker reports whether a group that this node leads is as it should be. Most groups in the queue are: they
-// are new, or woke up. This is much cheaper than to ask the member. After a node has returned, very many groups lack
+// are new, or woke up. This is much cheaper than asking the member. After a node has returned, very many groups lack
 // only their preferred leader. These are listed for a transfer, and examined when it is their turn.
 func (r *Reconciler) needsNoWorker(id ident.GroupID) bool {
 	c := r.Catalog.CurrentView()

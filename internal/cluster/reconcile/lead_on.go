@@ -38,5 +38,5 @@ func (r *Reconciler) leadOn(ctx context.Context) {
 		}
 	}
 	count := r.Lifecycle.LeadOn(&tenure, answers)
-	r.Log.Debug("this node leads idle groups on after its restart", "groups", count, "before", len(tenure.Led))
+	r.Log.Debug("this node keeps leading idle groups after its restart", "groups", count, "before", len(tenure.Led))
 }

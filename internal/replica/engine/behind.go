@@ -116,12 +116,15 @@ func (h *catchUpHost) CaughtUp(g ident.GroupID, c consensus.CatchUp) {
 			l.writeCommit(m)
 			voters = m.core.Configuration().Voters
 		}
-		if h.health.behind.Of(g) != nil {
+		if left := h.health.behind.Of(g); left != nil {
+			if slices.Contains(left, c.Follower.Node) { // the member has changed meanwhile, if only by a snapshot
+				h.health.behind.Retry(g)
+			}
 			return
 		}
 		for _, v := range voters {
 			if v.ID != c.Leader && v != c.Follower {
-				h.Send(ident.NodeID(v.Node), g, c.Confirmation(v.ID))
+				h.Send(ident.NodeID(v.Node), g, c.Notice(v.ID))
 			}
 		}
 	})
@@ -132,12 +135,13 @@ func (h *catchUpHost) CaughtUp(g ident.GroupID, c consensus.CatchUp) {
 func (l *eventLoop) recordCaughtUp(g ident.GroupID, u *residency.Unloaded, c *consensus.CatchUp) bool {
 	h := l.host
 	now, ok := u.CatchUp(ident.NodeID(c.Follower.Node))
-	if now.Round = c.Round; !ok || now != *c {
+	if !ok || !now.Same(c) {
 		return false
 	}
 	note := h.Health.behind.Note(g)
-	others := consensus.Without(h.Health.behind.Of(g), c.Follower.Node)
-	if h.Health.behind.Set(g, others, h.Health.gone); others != nil {
+	others := c.StillBehind(h.Health.behind.Of(g))
+	h.Health.behind.Set(g, others, h.Health.gone)
+	if others != nil {
 		h.Health.behind.SetNote(g, note)
 	} else if note != nil && (*recordDriver)(l).TakesWrites() && h.members.IsOnDisk(g) {
 		state := durable.LogState(consensus.HardState{Term: c.Term, Vote: u.Common.Vote, Commit: c.Last})
@@ -147,8 +151,8 @@ func (l *eventLoop) recordCaughtUp(g ident.GroupID, u *residency.Unloaded, c *co
 	return true
 }
 
-// CatchesUpOthers reports whether this node is sending a returned node what that has missed.
-func (h *Lifecycle) CatchesUpOthers() bool { return h.loader.catchUp.Running() }
+// CatchesUpOthers reports whether this node has a backlog of entries that a returned node has missed.
+func (h *Lifecycle) CatchesUpOthers() bool { return h.loader.catchUp.HasBacklog() }
 
 // leadsWithoutSome reports whether the member is a sleeping leader whose log a node will need when it is back.
 func (m *member) leadsWithoutSome() bool {

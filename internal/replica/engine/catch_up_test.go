@@ -3,6 +3,7 @@ package engine
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -110,8 +111,9 @@ func TestHazard119_ALateAnswerToACatchUpCountsForNothing(t *testing.T) {
 				o.call("step")
 				time.Sleep(time.Second)
 				host.CaughtUp(g1, early)
-				if time.Sleep(time.Second); o.host(1).Health.behind.Of(g1) == nil {
-					t.Error("the leader has forgotten that node 3 is behind")
+				synctest.Wait()
+				if behind := &o.host(1).Health.behind; behind.Of(g1) == nil || !behind.HasNext() {
+					t.Error("the leader has forgotten that node 3 is behind, or will not try again")
 				}
 			})
 		})

@@ -26,6 +26,7 @@
 // So has each feature that needs little of a member. It declares that as a small interface or a few functions:
 //
 //	records    the work that members do without being loaded, see RECORDS.md
+//	catchup    what a returned node has missed, and tenure: what a stopped process has led. See RESTARTS.md
 //	held       unloaded members that move in batches without being loaded
 //	resting    members that begin as unloaded ones, after a restart or from a seed
 //	progress   waiting until the members of a group have caught up

@@ -11,7 +11,7 @@ import (
 )
 
 // After a restart, the first call of each idle group would need an election, which doubles its cost. So a process that
-// stops cleanly lists the idle objects that it leads, and its successor leads them on in the same terms.
+// stops cleanly lists the idle objects that it leads, and its successor keeps leading them in the same terms.
 //
 // To Raft, that is only a long pause, provided that the successor knows all that its predecessor has ever sent. The
 // list has the end of each log and a bound for the rounds, and it is written when nothing more can be sent. What
@@ -80,7 +80,7 @@ func (h *Directory) Confirm(s Succession) Confirmation {
 	for _, info := range h.LeadingIf(func(*Info) bool { return true }) { // first, because they are falling asleep
 		changed = append(changed, info.Group)
 	}
-	changed = append(changed, h.health.behind.Without(uint64(s.Node))...)
+	changed = append(changed, h.health.behind.Lacking(uint64(s.Node))...)
 	if !h.health.peers.Succeeds(s.Node, s.From, s.To) || len(changed) > mostChanged {
 		return Confirmation{}
 	}
@@ -97,12 +97,9 @@ func (h *Lifecycle) LeadOn(l *tenure.List, answers map[ident.NodeID]Confirmation
 		}
 	}
 	confirmed := func(u *residency.Unloaded) bool {
-		for node := range u.AllNodes() {
-			if node != h.node && !answers[node].Confirmed {
-				return false
-			}
-		}
-		return true
+		others := u.AppendOthers(make([]ident.NodeID, 0, 9), h.node)
+		refuses := func(node ident.NodeID) bool { return !answers[node].Confirmed }
+		return len(others) > 0 && !slices.ContainsFunc(others, refuses) // an only member has no witness
 	}
 	for _, led := range l.Led {
 		if changed[led.Group] || h.config.Retired.Has(led.Group) {

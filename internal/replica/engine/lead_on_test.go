@@ -148,3 +148,18 @@ func TestHazard293_ALeaderWithoutAFollowerIsNotListed(t *testing.T) {
 		}
 	})
 }
+
+func TestHazard293_AnOnlyMemberDoesNotLeadOn(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newSleepyObject(t)
+		const alone = g1 + 1
+		o.add(alone, "tally", group.Config{SleepAfter: 50 * time.Millisecond, UnloadAfter: time.Millisecond}, 1)
+		o.commandAt(1, alone, behavingCommand("step"))
+		o.awaitUnloaded(alone, 1)
+		o.stop(1)
+		o.start(1)
+		if list := o.host(1).Lifecycle.Tenure(); len(list.Led) != 2 || o.leadOn(list) != 0 {
+			t.Errorf("without any confirmation, it leads on from %+v", list)
+		}
+	})
+}

@@ -175,7 +175,8 @@ func (h *Directory) StopsAsLeader(g ident.GroupID) bool {
 	a := &m.applier
 	commands, queries := m.traffic.Rates(h.exec.Monotonic())
 	isSmall := a.IsObject() && a.Snapshots.SnapshotSize() <= durable.LongSnapshot
-	return isSmall && a.Config().LeaseDrift == 0 && commands+queries < busyRate
+	needsLeader := a.HasHooks() || a.Leadership.HasEffects() || a.IsWatched()
+	return isSmall && !needsLeader && a.Config().LeaseDrift == 0 && commands+queries < busyRate
 }
 
 // sleepBeforeClose puts the quiet members to sleep. They then log their marks, so the next start leaves them on disk.

@@ -196,8 +196,8 @@ func (r *Router) replyFor(g *catalog.Group) (LocateReply, error) {
 		return LocateReply{Type: g.Type}, nil
 	}
 	nodes := slices.Concat(g.ConfiguredNodes(), g.TargetNodes())
-	if others := slices.DeleteFunc(g.ConfiguredNodes(), func(n ident.NodeID) bool { return n == g.Preferred }); len(others) > 0 {
-		nodes = slices.Insert(nodes, 0, others[uint64(g.ID)*0x9e3779b97f4a7c15>>40%uint64(len(others))]) // all share the groups of a lost node
+	if deputy := deputyOf(g); deputy != 0 {
+		nodes = slices.Insert(nodes, 0, deputy)
 	}
 	if g.Preferred != 0 {
 		nodes = slices.Insert(nodes, 0, g.Preferred)
@@ -206,6 +206,16 @@ func (r *Router) replyFor(g *catalog.Group) (LocateReply, error) {
 	reply.Recovered, reply.Lingers = g.Recovered != "", g.Lingers()
 	reply.Archived = hasArchive(r.Catalog.Load(), name)
 	return reply, err
+}
+
+// deputyOf returns the node to ask while the preferred leader is down, or 0. All nodes choose the same one, so that its
+// member campaigns alone. The choice is spread by a Fibonacci hash, because placement follows patterns in the IDs.
+func deputyOf(g *catalog.Group) ident.NodeID {
+	others := slices.DeleteFunc(g.ConfiguredNodes(), func(node ident.NodeID) bool { return node == g.Preferred })
+	if len(others) == 0 {
+		return 0
+	}
+	return others[(uint64(g.ID)*0x9e3779b97f4a7c15>>40)%uint64(len(others))]
 }
 
 // reply describes a group with members on the given nodes.

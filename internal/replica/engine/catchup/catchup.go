@@ -64,7 +64,7 @@ type Sender struct {
 	inFlight map[ident.GroupID]*flight
 	starting int   // groups of the batch that have yet to get Push, Wake or Skip
 	began    int64 // the batch, 0 if there is none
-	more     bool  // it was a full one, so the next need not wait for Tick
+	full     bool  // the last batch had batchSize groups, so the next one need not wait for Tick
 	waiting  bool  // for the budget, or for Host.Next
 	lacking  []lack
 	reading  bool // a goroutine works on lacking
@@ -72,12 +72,15 @@ type Sender struct {
 
 // A flight is a group that is being caught up.
 type flight struct {
-	consensus.CatchUp // only Follower.Node is set if the group was woken
-	note              []byte
-	until             int64
+	consensus.CatchUp
+	woken bool // so Raft does the work, and only Follower.Node is set
+	note  []byte
+	until int64
 }
 
-func (f *flight) wasWoken() bool { return f.Leader == 0 }
+func wokenFor(node uint64) *flight {
+	return &flight{CatchUp: consensus.CatchUp{Follower: consensus.Member{Node: node}}, woken: true}
+}
 
 // A lack says where the log of a follower ends.
 type lack struct {
@@ -92,30 +95,31 @@ func (s *Sender) Tick() {
 	s.mu.Lock()
 	now := s.Exec.Monotonic()
 	for _, g := range slices.Sorted(maps.Keys(s.inFlight)) { // sorted for the simulator
-		if f := s.inFlight[g]; f.until <= now {
-			if delete(s.inFlight, g); !f.wasWoken() {
-				unanswered = append(unanswered, g)
-				s.fly(g, &flight{CatchUp: consensus.CatchUp{Follower: f.Follower}})
-			}
+		switch f := s.inFlight[g]; {
+		case f.until > now:
+		case f.woken:
+			delete(s.inFlight, g)
+		default:
+			unanswered = append(unanswered, g)
+			s.fly(g, wokenFor(f.Follower.Node))
 		}
 	}
-	s.more = true
-	s.goOn()
+	s.goOn(true)
 	s.mu.Unlock()
 	for _, g := range unanswered {
 		s.Host.Wake(g)
 	}
 }
 
-// Running reports whether some groups are being caught up, or wait for the budget.
-func (s *Sender) Running() bool {
+// HasBacklog reports whether the last batch was a full one, and more groups may follow.
+func (s *Sender) HasBacklog() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.waiting || s.starting > 0 || len(s.inFlight) > 0
+	return s.full && (s.waiting || s.began != 0)
 }
 
-// goOn ends the batch if that is done, and schedules the next one. The caller holds s.mu.
-func (s *Sender) goOn() {
+// goOn ends the batch if it is done. If due is true, it then schedules the next one. The caller holds s.mu.
+func (s *Sender) goOn(due bool) {
 	s.busy.Store(len(s.inFlight) > 0)
 	if s.waiting || s.starting > 0 || len(s.inFlight) > stragglers {
 		return
@@ -124,9 +128,10 @@ func (s *Sender) goOn() {
 		s.Budget.Charge(budget.CatchUp, s.began)
 		s.began = 0
 	}
-	if s.waiting = s.more && s.Host.HasNext(); !s.waiting {
+	if !due || !s.Host.HasNext() {
 		return
 	}
+	s.waiting = true
 	if delay := s.Budget.Delay(budget.CatchUp); delay > 0 {
 		s.Exec.AfterFunc(delay, func() { s.Host.Go(s.beginBatch) })
 	} else {
@@ -138,8 +143,8 @@ func (s *Sender) beginBatch() {
 	began := s.Exec.Monotonic()
 	groups := s.Host.Next(batchSize)
 	s.mu.Lock()
-	s.waiting, s.more = false, len(groups) == batchSize
-	if s.starting = len(groups); s.starting > 0 {
+	s.waiting, s.full, s.starting = false, len(groups) == batchSize, len(groups)
+	if len(groups) > 0 {
 		s.began = began
 	}
 	s.mu.Unlock()
@@ -157,7 +162,7 @@ func (s *Sender) Push(g ident.GroupID, u consensus.CatchUp, note []byte) {
 
 // Wake wakes a group for the member on a node.
 func (s *Sender) Wake(g ident.GroupID, node uint64) {
-	s.started(g, &flight{CatchUp: consensus.CatchUp{Follower: consensus.Member{Node: node}}})
+	s.started(g, wokenFor(node))
 	s.Host.Wake(g)
 }
 
@@ -167,10 +172,11 @@ func (s *Sender) Skip(g ident.GroupID) { s.started(g, nil) }
 func (s *Sender) started(g ident.GroupID, f *flight) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.starting--; f != nil {
+	s.starting--
+	if f != nil {
 		s.fly(g, f)
 	}
-	s.goOn()
+	s.goOn(s.full)
 }
 
 // fly needs s.mu.
@@ -199,7 +205,7 @@ func (s *Sender) Step(from ident.NodeID, g ident.GroupID, body []byte) (taken bo
 		s.mu.Unlock()
 		return false
 	}
-	if !f.wasWoken() {
+	if !f.woken {
 		answer = f.Step(uint64(from), &msg)
 	}
 	if answer == consensus.Lacking {
@@ -210,7 +216,7 @@ func (s *Sender) Step(from ident.NodeID, g ident.GroupID, body []byte) (taken bo
 		}
 	} else if answer == consensus.Complete || f.endsWith(from, &msg) {
 		delete(s.inFlight, g)
-		s.goOn()
+		s.goOn(s.full)
 	}
 	s.mu.Unlock()
 	if answer == consensus.Complete {
@@ -223,9 +229,9 @@ func (s *Sender) Step(from ident.NodeID, g ident.GroupID, body []byte) (taken bo
 func (f *flight) endsWith(from ident.NodeID, msg *consensus.Message) bool {
 	switch msg.Kind {
 	case consensus.MsgAppend, consensus.MsgHeartbeat:
-		return f.wasWoken() // another member leads
+		return f.woken // another member leads
 	case consensus.MsgAppendReply:
-		return f.wasWoken() && !msg.Reject && uint64(from) == f.Follower.Node
+		return f.woken && !msg.Reject && uint64(from) == f.Follower.Node
 	}
 	return false
 }
@@ -253,7 +259,7 @@ func (s *Sender) sendLacking() {
 func (s *Sender) wakeInstead(g ident.GroupID, f *flight) {
 	s.mu.Lock()
 	if s.inFlight[g] == f {
-		s.fly(g, &flight{CatchUp: consensus.CatchUp{Follower: f.Follower}})
+		s.fly(g, wokenFor(f.Follower.Node))
 	}
 	s.mu.Unlock()
 	s.Host.Wake(g)

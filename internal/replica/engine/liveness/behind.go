@@ -90,13 +90,13 @@ func (b *Behind) Returned(gone func(node uint64) bool) map[uint64][]ident.GroupI
 	b.mu.Unlock()
 	out := make(map[uint64][]ident.GroupID)
 	for _, node := range slices.DeleteFunc(nodes, gone) {
-		out[node] = b.Without(node)
+		out[node] = b.Lacking(node)
 	}
 	return out
 }
 
-// Without returns the groups that fell asleep without a node, in ascending order.
-func (b *Behind) Without(node uint64) []ident.GroupID {
+// Lacking returns the groups that fell asleep without a node, in ascending order.
+func (b *Behind) Lacking(node uint64) []ident.GroupID {
 	b.mu.RLock()
 	groups := make([]ident.GroupID, 0, b.count[node])
 	for g, nodes := range b.nodes {

@@ -3,6 +3,7 @@ package records
 import (
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -30,9 +31,9 @@ type Polls struct {
 
 	mu        barging.RWMutex
 	open      map[ident.GroupID]*poll
-	ticking   bool
-	fast      []uint64 // the nodes that were the first to answer polls which asked all voters
-	fastUntil int64    // monotonic
+	ticking   atomic.Bool // some poll may be open; written under mu
+	fast      []uint64    // the nodes that were the first to answer polls which asked all voters
+	fastUntil int64       // monotonic
 }
 
 type poll struct {
@@ -63,8 +64,7 @@ func (ps *Polls) Begin(g ident.GroupID, u *residency.Unloaded, done func(confirm
 		ps.open = make(map[ident.GroupID]*poll)
 	}
 	ps.open[g] = p
-	if !ps.ticking {
-		ps.ticking = true
+	if !ps.ticking.Swap(true) {
 		ps.Exec.AfterFunc(pollTick, ps.tick)
 	}
 	asked := ps.choose(p, make([]consensus.Member, 0, len(p.voters)))
@@ -98,6 +98,9 @@ func (ps *Polls) ask(g ident.GroupID, p *poll, voters []consensus.Member) {
 
 // Step takes an encoded message from a node, and reports whether it was an answer to an open poll.
 func (ps *Polls) Step(from ident.NodeID, g ident.GroupID, body []byte) bool {
+	if !ps.ticking.Load() {
+		return false
+	}
 	var msg consensus.Message
 	ps.mu.Lock()
 	p := ps.open[g]
@@ -110,7 +113,8 @@ func (ps *Polls) Step(from ident.NodeID, g ident.GroupID, body []byte) bool {
 		if deposed {
 			delete(ps.open, g)
 		}
-		if ps.mu.Unlock(); deposed {
+		ps.mu.Unlock()
+		if deposed {
 			p.done(false)
 		}
 		return false
@@ -153,7 +157,8 @@ func (ps *Polls) tick() {
 			later = append(later, func() { ps.ask(g, p, p.Voters) })
 		}
 	}
-	if ps.ticking = len(ps.open) > 0; ps.ticking {
+	ps.ticking.Store(len(ps.open) > 0)
+	if len(ps.open) > 0 {
 		ps.Exec.AfterFunc(pollTick, ps.tick)
 	}
 	ps.mu.Unlock()

@@ -1,5 +1,5 @@
 // Package tenure stores which idle groups a process has led when it stopped, so that the next process of its node can
-// lead them on without elections.
+// keep leading them without elections.
 //
 // The list is cut into values of the store. Each has these varints: the format, the process, the round, and then for
 // each group in ascending order the distance from the previous GroupID, the term and the index.
