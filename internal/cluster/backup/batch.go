@@ -11,6 +11,8 @@ import (
 const (
 	// BatchSize is how many groups a BatchSource gets at most.
 	BatchSize = 512
+	// pointBatches is how many batches a point reads at a time.
+	pointBatches = 8
 
 	// The groups that a pass of batches has left get another one, unless they are at most fewLeft, or the pass has
 	// written less than one in minGain of its groups.
@@ -34,7 +36,16 @@ type SmallState struct {
 // ParallelBatches returns how many batches the job reads at a time.
 func (j *Job) ParallelBatches() int {
 	if j.Urgent {
-		return 8
+		return pointBatches
+	}
+	return 1
+}
+
+// AnswerShare returns how many answers of the job share the room of one. Calls wait behind them, so a series
+// keeps them small also for its bases.
+func (j *Job) AnswerShare() int {
+	if j.Link {
+		return pointBatches
 	}
 	return 1
 }

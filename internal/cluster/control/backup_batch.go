@@ -142,7 +142,7 @@ func (b *batches) ask(
 		_, states, err := parseSmall(answer.Bytes, len(wanted))
 		return states, answer.Release, err
 	}
-	r.Share = b.inventory.job.ParallelBatches()
+	r.Share = b.inventory.job.AnswerShare()
 	answer, err := b.Client.AskFor(ctx, node, rpc.EncodeRequest(rpc.OpForward, Request{Small: r}), batchTimeout)
 	if err != nil {
 		return nil, nil, err
