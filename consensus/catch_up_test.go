@@ -37,7 +37,8 @@ func TestACatchUpBringsARecordUpToDate(t *testing.T) {
 		"a later leader's work": func(m *Message) { m.Reject, m.Index = true, 10 },
 	} {
 		m := complete
-		if change(&m); u.Step(13, &m) != Unrelated {
+		change(&m)
+		if u.Step(13, &m) != Unrelated {
 			t.Errorf("%s counts as an answer", what)
 		}
 	}

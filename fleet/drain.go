@@ -124,8 +124,8 @@ func (n *Node) Shutdown(ctx context.Context, progress func(view.DrainProgress)) 
 	return errors.Join(err, n.Close())
 }
 
-// giveUpLeaderships transfers its leaderships to nodes that stay. It says first that this node stops, because the others would give
-// it back the groups that it should lead, and their callers would wait for an election when it has stopped.
+// giveUpLeaderships transfers leaderships to nodes that stay. It says first that this node stops, because the others
+// would give it back the groups that it should lead, and their callers would wait for an election when it has stopped.
 func (n *Node) giveUpLeaderships() {
 	if n.peers.Gossip != nil {
 		if err := n.peers.Gossip.UpdateMeta(func(m *gossip.Meta) { m.State = gossip.StateLeaving }); err != nil {

@@ -32,17 +32,20 @@ func TestWritersExcludeEverybodyAndNobodySleepsForever(t *testing.T) {
 						continue
 					}
 					m.RLock()
-					if readers.Add(1); yields {
+					readers.Add(1)
+					if yields {
 						runtime.Gosched()
 					}
-					if readers.Add(-1); begun != ended {
+					readers.Add(-1)
+					if begun != ended {
 						t.Error("a writer holds the lock beside a reader")
 					}
 					m.RUnlock()
 				}
 			})
 		}
-		if all.Wait(); ended != goroutines*rounds/4 {
+		all.Wait()
+		if ended != goroutines*rounds/4 {
 			t.Errorf("%d writes have counted", ended)
 		}
 	})
@@ -56,11 +59,13 @@ func TestAWaitingWriterKeepsNewReadersOut(t *testing.T) {
 		go func() { m.Lock(); passed.Add(1); m.Unlock() }()
 		synctest.Wait()
 		go func() { m.RLock(); passed.Add(1); m.RUnlock() }()
-		if synctest.Wait(); passed.Load() != 0 {
+		synctest.Wait()
+		if passed.Load() != 0 {
 			t.Error("somebody has passed")
 		}
 		m.RUnlock()
-		if synctest.Wait(); passed.Load() != 2 {
+		synctest.Wait()
+		if passed.Load() != 2 {
 			t.Errorf("%d of 2 have passed", passed.Load())
 		}
 	})

@@ -170,7 +170,7 @@ func collectScrub(s *scrub.Scrubber, to chan<- prometheus.Metric) {
 
 var (
 	backgroundBudget = describe("raftfleet_background_budget",
-		"Seconds of background work that the node allows per second. It falls to 0.1 while calls wait, and 1024 means no limit.")
+		"Seconds of background work that the node allows per second. It falls to 0.1 while calls wait; 1024 is no limit.")
 	backgroundSpent = describe("raftfleet_background_seconds_total",
 		"Time spent on background work: catch_up, points, backups, erases, visits, transfers or scrubs.", "work")
 )
@@ -179,7 +179,8 @@ func collectBudget(b *budget.Budget, to chan<- prometheus.Metric) {
 	r := b.Policy.Report()
 	to <- gauge(backgroundBudget, r.Share)
 	for w, spent := range r.Spent {
-		to <- prometheus.MustNewConstMetric(backgroundSpent, prometheus.CounterValue, spent.Seconds(), budget.Work(w).String())
+		work := budget.Work(w).String()
+		to <- prometheus.MustNewConstMetric(backgroundSpent, prometheus.CounterValue, spent.Seconds(), work)
 	}
 }
 

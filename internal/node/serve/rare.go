@@ -78,8 +78,8 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 			return rpc.Encoded(s.Router.LocateEnded(ctx, r.Name, group.CommandID{Session: r.Session, Sequence: r.Sequence}))
 		}
 		return rpc.Encoded(s.Router.ServeLocate(ctx, r))
-	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls, rpc.OpUsage, rpc.OpCopying, rpc.OpSeeds,
-		rpc.OpSuccession:
+	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls, rpc.OpUsage, rpc.OpCopying,
+		rpc.OpSeeds, rpc.OpSuccession:
 		return s.Reconciler.Serve(ctx, b)
 	case rpc.OpPlant:
 		return rpc.Handle(body, rpc.With(ctx, s.Reconciler.ServePlant))

@@ -106,6 +106,7 @@ func (h *catchUpHost) Wake(g ident.GroupID) {
 }
 
 func (h *catchUpHost) CaughtUp(g ident.GroupID, c consensus.CatchUp) {
+	h.caughtUp.Add(1)
 	l := h.loopOf(g)
 	l.call(func() {
 		var voters []consensus.Member

@@ -128,7 +128,8 @@ func TestHazard119_ACatchUpFallsBackToWakingTheGroup(t *testing.T) {
 			var lost atomic.Bool
 			o.loses.Store(new(func(m *consensus.Message) bool { return len(m.Entries) > 0 && !lost.Swap(true) }))
 			o.start(3)
-			if o.awaitCaughtUp(last); !lost.Load() {
+			o.awaitCaughtUp(last)
+			if !lost.Load() {
 				t.Error("no message was lost")
 			}
 		})

@@ -110,5 +110,6 @@ func (h *Lifecycle) LeadOn(l *tenure.List, answers map[ident.NodeID]Confirmation
 			count++
 		}
 	}
+	h.loader.ledOn.Add(int64(count))
 	return count
 }

@@ -96,7 +96,8 @@ func TestHazard293_ALeaderDoesNotLeadOnFromAnotherLog(t *testing.T) {
 		o := newSleepyObject(t)
 		list := o.restartLeader(func() {})
 		was := list.Led[0]
-		for _, led := range []tenure.Leadership{{Term: was.Term, Index: was.Index + 1}, {Term: was.Term - 1, Index: was.Index}} {
+		others := []tenure.Leadership{{Term: was.Term, Index: was.Index + 1}, {Term: was.Term - 1, Index: was.Index}}
+		for _, led := range others {
 			list.Led[0], list.Led[0].Group = led, g1
 			if o.leadOn(list, 2, 3) != 0 {
 				t.Errorf("it has led %+v, and leads on with the log of %+v", led, was)

@@ -74,19 +74,20 @@ type Directory struct {
 // loader brings members into memory, and saves what they leave behind when they are unloaded.
 type loader struct {
 	*shared
-	host          *Host // for the members that it makes
-	clock         *Clock
-	health        *Health
-	directory     *Directory
-	loadWorkers   *workers.Pool                  // load members that were unloaded
-	lastConfig    atomics.Pointer[decodedConfig] // see decodeConfig
-	loads         atomic.Int64
-	recordQueries atomic.Int64 // that were answered without a load
-	loadTime      atomic.Int64 // ns
-	records       records.Node
-	catchUp       catchup.Sender
-	saver         saving.Saver
-	closeSaves    atomic.Bool // Close is taking snapshots, or is about to
+	host            *Host // for the members that it makes
+	clock           *Clock
+	health          *Health
+	directory       *Directory
+	loadWorkers     *workers.Pool                  // load members that were unloaded
+	lastConfig      atomics.Pointer[decodedConfig] // see decodeConfig
+	loads           atomic.Int64
+	recordQueries   atomic.Int64 // that were answered without a load
+	caughtUp, ledOn atomic.Int64 // see MemberCounts
+	loadTime        atomic.Int64 // ns
+	records         records.Node
+	catchUp         catchup.Sender
+	saver           saving.Saver
+	closeSaves      atomic.Bool // Close is taking snapshots, or is about to
 }
 
 // Calls passes commands, queries and watches to the members. A call that waits is kept by its member.

@@ -434,6 +434,8 @@ type MemberCounts struct {
 	Loads                   int64         // how many members were loaded again since the start
 	LoadTime                time.Duration // how long that took altogether
 	RecordQueries           int64         // how many queries were answered without a load, see read_record.go
+	CaughtUp                int64         // how many followers have caught up while their leaders here slept
+	LedOn                   int64         // how many leaderships this process has taken over from its predecessor
 	Tails                   int64         // how many unloaded members of objects have a few entries behind their snapshots
 }
 
@@ -441,6 +443,7 @@ type MemberCounts struct {
 func (h *Reports) MemberCounts() MemberCounts {
 	c := MemberCounts{Bytes: h.memberBytes(), Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
 	c.RecordQueries = h.loader.recordQueries.Load()
+	c.CaughtUp, c.LedOn = h.loader.caughtUp.Load(), h.loader.ledOn.Load()
 	c.Tails, _ = h.members.Tails()
 	v := h.members.View()
 	defer v.Close()

@@ -95,7 +95,7 @@ func (m *Mutant) parts() []Mutant {
 // All returns every mutant, those of one package together.
 func All() []Mutant {
 	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, recurringMutants, walMutants,
-		receiptMutants, recordRuleMutants, restartMutants,
+		receiptMutants, recordRuleMutants, returnMutants,
 		fleetMutants, joinMutants, onDemandMutants, backupMutants, unloadMutants, recordMutants, batchMutants, damageMutants,
 		diagnosisMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, leaseMutants,
 		togetherMutants, attemptMutants, directMutants, seriesMutants, operatorMutants, operatorIndexMutants, commandMutants,

@@ -324,7 +324,10 @@ func (n *node) crash() {
 	n.disk.crash()
 	n.leave()
 	if n.host != nil {
-		w.result.Counts["loads"] += n.host.Reports.MemberCounts().Loads
+		members := n.host.Reports.MemberCounts()
+		w.result.Counts["loads"] += members.Loads
+		w.result.Counts["followers caught up by sleeping leaders"] += members.CaughtUp
+		w.result.Counts["leaderships kept across restarts"] += members.LedOn
 	}
 	n.host, n.log = nil, nil
 	if w.fleet != nil {

@@ -12,6 +12,7 @@ func TestHazard293_MostReplicasAreRecords(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	reached := []string{"entries of records", "votes of records", "reads of records", "upgrades"}
+	reached = append(reached, "followers caught up by sleeping leaders")
 	holdUntil(t, tuning.Runs[uint64](12, 100), reached, func(seed uint64) Plan {
 		return shortPlan(firstRecordSeed + 5*seed%(firstLargeSeed-firstRecordSeed))
 	})

@@ -35,7 +35,8 @@ func (b *Behind) Set(g ident.GroupID, nodes []uint64, gone func(node uint64) boo
 		}
 	}
 	if len(nodes) == 0 {
-		if delete(b.nodes, g); len(b.nodes) == 0 {
+		delete(b.nodes, g)
+		if len(b.nodes) == 0 {
 			b.nodes, b.notes = nil, nil // a map never gets smaller
 		}
 		return

@@ -2,8 +2,8 @@ package mutants
 
 const rareRestart = "it needs a restart and a second event at the right moment, on an object that sleeps"
 
-// restartMutants are bugs in how a returning node catches up, and in how it keeps leading its idle objects.
-var restartMutants = []Mutant{
+// returnMutants are bugs in how a returning node catches up, and in how it keeps leading its idle objects.
+var returnMutants = []Mutant{
 	{
 		Name: "late-answer-completes-a-catch-up", Hazard: 119, File: "consensus/catch_up.go", Level: ByTest,
 		Old: " && u.Last == v.Last", New: "",
