@@ -190,8 +190,8 @@ func (m *member) keepsTail() bool {
 	longest, wanted := uint8(residency.MaxTail/2), m.stay.early.Load() || m.isSpare()
 	if m.leadsWithoutSome() { // otherwise the returning node would need a snapshot
 		longest, wanted = residency.MaxTail, true
-	} else if m.role == consensus.Leader {
-		longest = leadersTail
+	} else if m.role == consensus.Leader { // among many, the sweep writes the snapshots at a fraction of the cost
+		longest, wanted = leadersTail, wanted || scheduleOf(m.loop).Len() > manyMembers
 	}
 	if tail := m.tail(); tail == 0 || tail > longest || m.stay.folds || !wanted {
 		return false
