@@ -165,10 +165,15 @@ func (g *groupModel) leads(by *node, id ident.MemberID, term uint64) {
 	}
 }
 
-// leadsFirst checks who leads the first term, which has no election: the member with the lowest id, until its process ends.
+// leadsFirst checks who leads the first term, which has no election: the member with the lowest id, until its process
+// ends. A later process may only do so if it has taken over leaderships from a clean stop.
 func (g *groupModel) leadsFirst(by *node, id ident.MemberID) {
 	if g.firstBoot == 0 {
 		g.firstBoot = by.boot
+	}
+	if by.boot > g.firstBoot && by.host != nil && by.host.Reports.MemberCounts().LedOn > 0 {
+		g.firstBoot = by.boot
+		g.w.result.Counts["first terms led across a restart"]++
 	}
 	for _, p := range g.first {
 		if p.Member < id || by.boot != g.firstBoot {
