@@ -56,6 +56,9 @@ func (s *Service) confirmFacts(ctx context.Context, r *globalindex.Read) (*globa
 	for waits := 0; ; waits++ {
 		v := &survey{Service: s, facts: r.Facts, prefix: r.Prefix}
 		changed, rivals, err := v.confirm(ctx)
+		if changed == globalindex.Reserved && r.Facts.Waits && v.differsOnlyInTransit() {
+			rivals = v.rivals()
+		}
 		if err != nil || len(rivals) == 0 {
 			return &globalindex.Survey{Changed: changed}, err
 		}
@@ -145,6 +148,14 @@ func (v *survey) compare() (changed string, rivals []rival) {
 		return globalindex.Reserved, nil
 	}
 	return "", v.rivals()
+}
+
+// differsOnlyInTransit reports whether each key that differs from its fact may only be moving between two objects. The
+// old owner can learn of a commit before the new one does, and the key then seems free for a moment.
+func (v *survey) differsOnlyInTransit() bool {
+	return !slices.ContainsFunc(v.keys, func(k *surveyedKey) bool {
+		return !v.isTrue(k) && (len(k.owners) > 0 || len(k.taking) == 0)
+	})
 }
 
 func (v *survey) isTrue(k *surveyedKey) bool {
