@@ -211,11 +211,30 @@ type recovery struct {
 	bytes     int64
 	window    []byte
 	record    record // the current one; a field, so that it is not allocated each time
-	queued    queued
+	indexer   *indexer
 	found     foundLogs
 }
 
 func (r *recovery) run(cp checkpoint, numbers []uint64) error {
+	r.indexer = startIndexer(r.members, &r.found)
+	err := r.readSegments(cp, numbers)
+	r.indexer.finish()
+	if err != nil {
+		return err
+	}
+	var broken *memberLog
+	for ml := range r.found.existing() {
+		if ml.gap() != 0 && (broken == nil || ml.member.Compare(broken.member) < 0) {
+			broken = ml
+		}
+	}
+	if ml := broken; ml != nil {
+		return corrupt(r.dir, 0, -1, "group %016x member %d: entry %d is missing (base %d, last %d)", ml.member.Group, ml.member.ID, ml.gap(), ml.base, ml.last)
+	}
+	return nil
+}
+
+func (r *recovery) readSegments(cp checkpoint, numbers []uint64) error {
 	if len(numbers) == 0 || numbers[0] != cp.first {
 		return corrupt(r.dir, cp.first, -1, "segment is missing: the log begins there")
 	}
@@ -267,15 +286,6 @@ func (r *recovery) run(cp checkpoint, numbers []uint64) error {
 		r.sound = cp.synced
 		r.round = max(r.round, r.sound)
 	}
-	var broken *memberLog
-	for ml := range r.found.existing() {
-		if ml.gap() != 0 && (broken == nil || ml.member.Compare(broken.member) < 0) {
-			broken = ml
-		}
-	}
-	if ml := broken; ml != nil {
-		return corrupt(r.dir, 0, -1, "group %016x member %d: entry %d is missing (base %d, last %d)", ml.member.Group, ml.member.ID, ml.gap(), ml.base, ml.last)
-	}
 	return nil
 }
 
@@ -304,9 +314,7 @@ func (r *recovery) segment(s *scanner, seg *segment) error {
 				}
 			}
 			if rec.kind != kindVoid {
-				ml := r.found.find(rec.member)
-				r.queued = queued{kind: rec.kind, hasState: rec.hasState, count: rec.count, first: rec.first, base: rec.base, baseTerm: rec.baseTerm, state: rec.state}
-				r.members.apply(ml, &r.queued, place{segment: seg, off: uint32(at), size: uint32(size)})
+				r.indexer.add(rec, place{segment: seg, off: uint32(at), size: uint32(size)})
 			}
 			r.records++
 			at += int64(size)
