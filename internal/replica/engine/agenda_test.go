@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
@@ -48,8 +47,7 @@ func (c *cluster) awaitNoTimers(id ident.NodeID, g ident.GroupID) {
 // Hazard 210: a group with a timer is unloaded, a restart leaves it on disk, and the timer fires without a call.
 func TestHazard210_AnUnloadedGroupKeepsItsTimer(t *testing.T) {
 	for _, large := range []bool{false, true} { // then the record says what is due, and not the snapshot
-		t.Run(fmt.Sprint("large: ", large), func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, fmt.Sprint("large: ", large), func(t *testing.T) {
 			typ := newTower(&world{})
 			c := newCluster(t, 3, typ)
 			config := drowsy()
@@ -66,6 +64,8 @@ func TestHazard210_AnUnloadedGroupKeepsItsTimer(t *testing.T) {
 			for id := range c.nodes {
 				c.snapshot(id, g1) // so that the next command is no reason for another one
 			}
+			// A member with a tail was loaded for that. It would take another snapshot if it got a command now.
+			c.awaitUnloaded(g1, 1, 2, 3)
 			must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", After: time.Hour}))
 			c.eventually("all are unloaded with the timer", func() bool {
 				for id := range c.nodes {
@@ -93,7 +93,10 @@ func TestHazard210_AnUnloadedGroupKeepsItsTimer(t *testing.T) {
 
 // Hazard 210: so does the time at which a group ends unused.
 func TestHazard210_AnUnloadedGroupEndsUnused(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnUnloadedGroupEndsUnused)
+}
+
+func testAnUnloadedGroupEndsUnused(t *testing.T) {
 	typ, write, _, _ := noteType(time.Hour)
 	c := newCluster(t, 3, typ)
 	c.addNow(g1, "note", drowsy())
@@ -110,7 +113,10 @@ func TestHazard210_AnUnloadedGroupEndsUnused(t *testing.T) {
 
 // Hazard 211: while a node may go back to release 2, nothing on its disk says that a member with a timer is idle.
 func TestHazard211_Release2WouldLoadAMemberWithATimer(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testRelease2WouldLoadAMemberWithATimer)
+}
+
+func testRelease2WouldLoadAMemberWithATimer(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 1, typ)
 	c.stop(1)
@@ -132,7 +138,10 @@ func TestHazard211_Release2WouldLoadAMemberWithATimer(t *testing.T) {
 
 // Hazard 212: when very many timers are due, a node loads a part of their groups at a time.
 func TestHazard212_DueGroupsAreLoadedAFewAtATime(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testDueGroupsAreLoadedAFewAtATime)
+}
+
+func testDueGroupsAreLoadedAFewAtATime(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 1, typ)
 	s := withFaults(c)[1]
@@ -144,8 +153,7 @@ func TestHazard212_DueGroupsAreLoadedAFewAtATime(t *testing.T) {
 	}
 	h := c.host(1)
 	c.eventually("all are unloaded", func() bool { return h.Reports.MemberCounts().Unloaded == all })
-	s.reads.Lock()
-	release := sync.OnceFunc(s.reads.Unlock)
+	release := s.pauseReads()
 	defer release()
 	c.setClocksForward(time.Hour)
 	c.restartAll() // a clock that leaps alone is not believed at once
@@ -163,7 +171,10 @@ func TestHazard212_DueGroupsAreLoadedAFewAtATime(t *testing.T) {
 
 // Hazard 210: the followers leave a timer to their leader, so one that is unloaded must give up its leadership if its disk is full.
 func TestHazard210_ATimerLeavesAnUnloadedLeaderWithAFullDisk(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testATimerLeavesAnUnloadedLeaderWithAFullDisk)
+}
+
+func testATimerLeavesAnUnloadedLeaderWithAFullDisk(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ, group.RawType("hoarder", func() group.Machine { return new(hoarder) }))
 	c.add(g1, "hoarder", quick, 1, 2, 3)
@@ -185,8 +196,11 @@ func TestHazard210_ATimerLeavesAnUnloadedLeaderWithAFullDisk(t *testing.T) {
 
 // Hazard 210: a leader that can send and not receive has no quorum, although its followers hear its node.
 func TestHazard210_ATimerLeavesAnUnloadedLeaderThatHearsNobody(t *testing.T) {
+	inBubble(t, testATimerLeavesAnUnloadedLeaderThatHearsNobody)
+}
+
+func testATimerLeavesAnUnloadedLeaderThatHearsNobody(t *testing.T) {
 	integration.Only(t)
-	t.Parallel()
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ)
 	c.add(g1, "tower", drowsy(), 1, 2, 3)
@@ -212,7 +226,10 @@ func TestHazard210_ATimerLeavesAnUnloadedLeaderThatHearsNobody(t *testing.T) {
 
 // Hazard 210: after the clocks went back, a leader counts the time of its group by itself. Its timers would be late by what it has counted if it were unloaded.
 func TestHazard210_ALeaderAheadOfTheClocksStaysLoaded(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderAheadOfTheClocksStaysLoaded)
+}
+
+func testALeaderAheadOfTheClocksStaysLoaded(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ)
 	c.add(g1, "tower", neverDue, 1, 2, 3)

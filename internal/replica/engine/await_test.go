@@ -43,7 +43,7 @@ func TestWaitersHearOfTheMembersEnd(t *testing.T) {
 		"destroyed": func(c *cluster) { c.host(1).Lifecycle.Destroy(g1) },
 		"closed":    func(c *cluster) { c.host(1).Close() },
 	} {
-		t.Run(name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 1, fragileType)
 			c.add(g1, "fragile", quick, 1)
 			c.command(g1, Proposal{Body: number(1)})
@@ -77,7 +77,9 @@ func TestWaitersHearOfTheMembersEnd(t *testing.T) {
 }
 
 // After a panic, no query is answered from the damaged state, even before the event loop has stopped the member.
-func TestNobodyReadsHalfACommand(t *testing.T) {
+func TestNobodyReadsHalfACommand(t *testing.T) { inBubble(t, testNobodyReadsHalfACommand) }
+
+func testNobodyReadsHalfACommand(t *testing.T) {
 	f := &fragile{}
 	c := newCluster(t, 1, group.RawType("fragile", func() group.Machine { return f }))
 	c.add(g1, "fragile", quick, 1)

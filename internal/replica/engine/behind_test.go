@@ -40,8 +40,7 @@ func TestHazard119_ARestartForgetsNoMemberThatIsBehind(t *testing.T) {
 	often := drowsy()
 	often.SnapshotLeast, often.SnapshotMost = 1, 1
 	for name, config := range map[string]group.Config{"snapshot before it is unloaded": drowsy(), "snapshot while it is awake": often} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, sumType)
 			leader, lost, other, last := c.useWithoutANode(config, c.stop)
 			c.stop(leader)
@@ -65,8 +64,7 @@ func TestHazard119_AGroupSleepsWithoutALostNode(t *testing.T) {
 			return func() { c.cutOff(lost, false) }
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, sumType)
 			var back func()
 			_, lost, _, last := c.useWithoutANode(drowsy(), func(node ident.NodeID) { back = lose(c, node) })
@@ -84,8 +82,7 @@ func TestHazard131_ARestartLoadsNoGroupThatHasNothingToDo(t *testing.T) {
 	often := drowsy()
 	often.SnapshotLeast, often.SnapshotMost = 1, 1
 	for name, config := range map[string]group.Config{"awake": often, "a node was lost": drowsy()} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, sumType)
 			_, lost, _, last := c.useWithoutANode(config, c.stop)
 			c.start(lost)
@@ -105,7 +102,10 @@ func TestHazard131_ARestartLoadsNoGroupThatHasNothingToDo(t *testing.T) {
 }
 
 func TestADestroyedMemberRemembersNoLostNode(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testADestroyedMemberRemembersNoLostNode)
+}
+
+func testADestroyedMemberRemembersNoLostNode(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	leader := c.leader(g1)
@@ -123,7 +123,10 @@ func TestADestroyedMemberRemembersNoLostNode(t *testing.T) {
 
 // Hazard 119: the node that led such a group is lost when the other one is back. The third member knows who is behind, too.
 func TestHazard119_TheLeaderIsLostWhenTheOtherNodeIsBack(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTheLeaderIsLostWhenTheOtherNodeIsBack)
+}
+
+func testTheLeaderIsLostWhenTheOtherNodeIsBack(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	leader, lost, _, last := c.useWithoutANode(drowsy(), func(lost ident.NodeID) {
 		c.stop(lost)
@@ -138,7 +141,10 @@ func TestHazard119_TheLeaderIsLostWhenTheOtherNodeIsBack(t *testing.T) {
 
 // A leader that forgot such a member would send it a commit index beyond its log, and the member would count as damaged.
 func TestHazard119_ALoadThatIsRefusedForgetsNoMemberThatIsBehind(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALoadThatIsRefusedForgetsNoMemberThatIsBehind)
+}
+
+func testALoadThatIsRefusedForgetsNoMemberThatIsBehind(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	leader, lost, _, last := c.useWithoutANode(drowsy(), c.stop)
 	h := c.host(leader)

@@ -27,6 +27,10 @@ var (
 
 // Released memory is overwritten in these tests.
 func TestHazard105_AFollowerIsSentEntriesThatOthersHaveApplied(t *testing.T) {
+	inBubble(t, testAFollowerIsSentEntriesThatOthersHaveApplied)
+}
+
+func testAFollowerIsSentEntriesThatOthersHaveApplied(t *testing.T) {
 	c := newCluster(t, 3, paddedType)
 	c.add(g1, "padded", quick, 1, 2, 3)
 	behind := c.leader(g1)%3 + 1
@@ -46,6 +50,10 @@ func TestHazard105_AFollowerIsSentEntriesThatOthersHaveApplied(t *testing.T) {
 
 // Hazard 95: a connection reads into large pieces of memory, which the messages of many groups share.
 func TestHazard95_SmallEntriesKeepNoLargeMemory(t *testing.T) {
+	inBubble(t, testSmallEntriesKeepNoLargeMemory)
+}
+
+func testSmallEntriesKeepNoLargeMemory(t *testing.T) {
 	f := newFollower(t)
 	const chunk = 128 << 10
 	for index := uint64(3); index < 100; index++ {

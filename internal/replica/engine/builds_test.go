@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -78,8 +77,7 @@ func (p *publishing) add(on ...ident.NodeID) {
 
 // In real time, a busy machine can make any node count as down for a moment, which also holds the switch.
 func TestHazard170_ANodeThatMayBeRolledBackHoldsTheSwitch(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		p := newPublishing(t)
 		p.publish(behavingBuild(1), 1)
 		p.add(1, 2, 3)
@@ -105,7 +103,10 @@ func TestHazard170_ANodeThatMayBeRolledBackHoldsTheSwitch(t *testing.T) {
 }
 
 func TestHazard170_NoMemberMovesToABuildWithoutTheBehavior(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testNoMemberMovesToABuildWithoutTheBehavior)
+}
+
+func testNoMemberMovesToABuildWithoutTheBehavior(t *testing.T) {
 	p := newPublishing(t)
 	p.publish(behavingBuild(1), 1)
 	p.add(1, 2)
@@ -126,7 +127,10 @@ func TestHazard170_NoMemberMovesToABuildWithoutTheBehavior(t *testing.T) {
 }
 
 func TestHazard173_CommandsAndTimersWaitForTheBuildsOfAllMembers(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testCommandsAndTimersWaitForTheBuildsOfAllMembers)
+}
+
+func testCommandsAndTimersWaitForTheBuildsOfAllMembers(t *testing.T) {
 	p := newPublishing(t)
 	p.publish(behavingBuild(2), 1)
 	p.add(1, 2, 3)
@@ -161,7 +165,10 @@ func TestEqualBuildsCostNoAllocation(t *testing.T) {
 
 // The node that created the group has a clock that is ahead of the leader's, so the group's time does not move with its commands.
 func TestDroppedFieldsAreReportedWhileTheTimeIsThatOfTheCreation(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testDroppedFieldsAreReportedWhileTheTimeIsThatOfTheCreation)
+}
+
+func testDroppedFieldsAreReportedWhileTheTimeIsThatOfTheCreation(t *testing.T) {
 	type wide struct{ N, Limit int }
 	type narrow struct{ N int }
 	c := newCluster(t, 1, group.Define("limited", func() *wide { return &wide{1, 10} }))

@@ -152,7 +152,10 @@ func TestTheSweepKeepsTheTailThatANodeHasMissed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		o := newSleepyObject(t)
 		last := o.missCalls("step")
-		for o.counts(2).Tails > 0 {
+		for minutes := 0; o.counts(2).Tails > 0; minutes++ {
+			if minutes == 30 { // three rounds
+				t.Fatalf("the sweep never folds the tail on node 2: %+v", o.counts(2))
+			}
 			time.Sleep(time.Minute)
 		}
 		time.Sleep(time.Minute)

@@ -83,7 +83,7 @@ func (c *cluster) failedMembers() (nodes []ident.NodeID, why error) {
 func TestHazard57_AMemberThatDiffersIsStopped(t *testing.T) {
 	t.Parallel()
 	for call := range int64(3) {
-		t.Run(fmt.Sprint(call), func(t *testing.T) { oneDiffers(t, call) })
+		runInBubble(t, fmt.Sprint(call), func(t *testing.T) { oneDiffers(t, call) })
 	}
 }
 
@@ -123,7 +123,10 @@ func oneDiffers(t *testing.T, which int64) {
 
 // All members get other values, as from a clock. Nobody can say which one is right.
 func TestHazard57_MembersThatAllDifferAreReported(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testMembersThatAllDifferAreReported)
+}
+
+func testMembersThatAllDifferAreReported(t *testing.T) {
 	typ := newSlips(func(call int64) int64 { return call })
 	c := newCluster(t, 3, typ)
 	c.addSlips(typ)
@@ -144,7 +147,8 @@ func TestHazard57_MembersThatAllDifferAreReported(t *testing.T) {
 // slowly is a part of a state that takes its time to be written.
 type slowly [1]byte
 
-var writing, written = make(chan bool), make(chan bool)
+// The test makes these channels, so that they belong to its bubble.
+var writing, written chan bool
 
 func (slowly) MarshalText() ([]byte, error) {
 	writing <- true
@@ -155,6 +159,11 @@ func (*slowly) UnmarshalText([]byte) error { return nil }
 
 // Queries do not wait until the checksum of a large state is computed.
 func TestQueriesDoNotWaitForAChecksum(t *testing.T) {
+	inBubble(t, testQueriesDoNotWaitForAChecksum)
+}
+
+func testQueriesDoNotWaitForAChecksum(t *testing.T) {
+	writing, written = make(chan bool), make(chan bool)
 	c := newCluster(t, 1, group.Define("slow", func() *struct{ Part slowly } { return &struct{ Part slowly }{} }))
 	c.add(g1, "slow", quick, 1)
 	c.leader(g1)

@@ -30,7 +30,10 @@ func (c *lateCatalog) Policy(string, ident.GroupID) *globalindex.Policy {
 
 // The caller's node repeats a call after ErrOverloaded. After ErrLocked, it would soon abort the transaction.
 func TestTransactionsWaitUntilTheLeaderHasReadTheCatalog(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTransactionsWaitUntilTheLeaderHasReadTheCatalog)
+}
+
+func testTransactionsWaitUntilTheLeaderHasReadTheCatalog(t *testing.T) {
 	d := group.DefineObject("tally", func() *int { return new(int) })
 	group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
 	c, catalog := newCluster(t, 1, d), new(lateCatalog)

@@ -39,8 +39,7 @@ func TestOneWrongClockMovesNoTime(t *testing.T) {
 	for _, nodes := range []int{2, 3} {
 		for _, by := range []int64{year, -year} {
 			for _, leads := range []bool{true, false} {
-				t.Run(fmt.Sprintf("%d nodes, %v, leads %t", nodes, time.Duration(by), leads), func(t *testing.T) {
-					t.Parallel()
+				runInBubble(t, fmt.Sprintf("%d nodes, %v, leads %t", nodes, time.Duration(by), leads), func(t *testing.T) {
 					c := newCluster(t, nodes, sumType)
 					on := []ident.NodeID{1, 2, 3}[:nodes]
 					config := quick
@@ -81,8 +80,9 @@ func TestOneWrongClockMovesNoTime(t *testing.T) {
 
 // A node that is alone and has a wrong clock sets its group's time a year ahead. When the clock is right again, the
 // time continues, but more slowly. A time that is behind catches up.
-func TestTimeThatWasWrongGoesOn(t *testing.T) {
-	t.Parallel()
+func TestTimeThatWasWrongGoesOn(t *testing.T) { inBubble(t, testTimeThatWasWrongGoesOn) }
+
+func testTimeThatWasWrongGoesOn(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.stop(1)
 	c.nodes[1].wall.Store(-year)
@@ -112,8 +112,9 @@ func TestTimeThatWasWrongGoesOn(t *testing.T) {
 
 // After all nodes were down for a week, the time of their groups is a week later. Otherwise what the first command sets, such as
 // the lease of a lock, would be over as soon as the leader hears other clocks.
-func TestTimeCatchesUpAfterAnOutage(t *testing.T) {
-	t.Parallel()
+func TestTimeCatchesUpAfterAnOutage(t *testing.T) { inBubble(t, testTimeCatchesUpAfterAnOutage) }
+
+func testTimeCatchesUpAfterAnOutage(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := quick
 	config.SnapshotLeast, config.SnapshotMost = 1, 1 // so members know the group's time as soon as they start
@@ -134,7 +135,10 @@ func TestTimeCatchesUpAfterAnOutage(t *testing.T) {
 
 // A node falls silent while its clock is wrong. When it is back, and has not yet shown its clock, another one is wrong.
 func TestHazard42_AClockThatWasWrongMakesNoMajority(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAClockThatWasWrongMakesNoMajority)
+}
+
+func testAClockThatWasWrongMakesNoMajority(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	h := c.host(1)
@@ -158,7 +162,10 @@ func TestHazard42_AClockThatWasWrongMakesNoMajority(t *testing.T) {
 
 // A leader that has heard no other clock since its start does not serve a group that was idle for long.
 func TestHazard58_ALeaderThatKnowsNoTimeWaits(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderThatKnowsNoTimeWaits)
+}
+
+func testALeaderThatKnowsNoTimeWaits(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	c.logTime(g1)

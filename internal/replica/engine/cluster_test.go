@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -78,6 +79,29 @@ type setClock struct {
 }
 
 func (c setClock) Now() time.Time { return c.Exec.Now().Add(time.Duration(c.ahead.Load())) }
+
+// inBubble runs a parallel test in virtual time, which passes only while all goroutines of the test wait. A busy
+// machine therefore cannot make a node look lost, or let a group fall asleep between two calls.
+//
+// The clock stops while a goroutine spins or waits for a mutex, so a test that needs time to pass then would hang.
+func inBubble(t *testing.T, test func(*testing.T)) {
+	t.Parallel()
+	start := time.Now().Add(time.Hour)
+	skipped := false
+	synctest.Test(t, func(t *testing.T) {
+		defer func() { skipped = t.Skipped() }()
+		time.Sleep(time.Until(start)) // see memnet.PrepareBubble
+		test(t)
+	})
+	if skipped { // package synctest would report that the test has passed
+		t.SkipNow()
+	}
+}
+
+// runInBubble is t.Run for a subtest in virtual time. Package synctest allows no subtests inside a bubble.
+func runInBubble(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { inBubble(t, test) })
+}
 
 func newCluster(t *testing.T, nodes int, types ...group.Type) *cluster {
 	c := &cluster{t: t, types: types, nodes: make(map[ident.NodeID]*testNode), cut: make(map[[2]ident.NodeID]bool), sessions: make(map[ident.GroupID]*sessionclient.Client)}

@@ -25,6 +25,10 @@ func TestNoConfigurationStopsAGroup(t *testing.T) {
 
 // Settings that come through the log are in force from their entry on.
 func TestConfigureIsInForceOnceItIsDone(t *testing.T) {
+	inBubble(t, testConfigureIsInForceOnceItIsDone)
+}
+
+func testConfigureIsInForceOnceItIsDone(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	h := c.host(1)

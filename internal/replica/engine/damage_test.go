@@ -130,7 +130,10 @@ func TestHazard140_ASnapshotThatMakesNoSenseIsDamaged(t *testing.T) {
 
 // The snapshot of a leader in memory is damaged, and a follower needs it.
 func TestHazard140_ALeaderWritesADamagedSnapshotAgain(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderWritesADamagedSnapshotAgain)
+}
+
+func testALeaderWritesADamagedSnapshotAgain(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	stores := make(map[uint64]*rottenStore)
 	for id, n := range c.nodes {

@@ -26,7 +26,9 @@ func (s *grudging) DeleteMember(k store.Key) error {
 
 // If a member's record could not be deleted, Destroy can be called again and deletes it. Otherwise the member would
 // start again after a restart, in place of its successor.
-func TestDestroyIsTriedAgain(t *testing.T) {
+func TestDestroyIsTriedAgain(t *testing.T) { inBubble(t, testDestroyIsTriedAgain) }
+
+func testDestroyIsTriedAgain(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	s := &grudging{Store: c.nodes[1].store}
 	c.stop(1)

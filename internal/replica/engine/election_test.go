@@ -9,7 +9,10 @@ import (
 
 // Hazard 6: the story hazard_06_learner_is_ahead of package consensus, on hosts.
 func TestHazard06_AMajorityElectsAfterTwoLeadersFailedInAMove(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAMajorityElectsAfterTwoLeadersFailedInAMove)
+}
+
+func testAMajorityElectsAfterTwoLeadersFailedInAMove(t *testing.T) {
 	c := newCluster(t, 4, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	c.command(g1, Proposal{Body: number(9)})

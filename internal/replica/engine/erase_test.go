@@ -4,7 +4,10 @@ import "testing"
 
 // A first voter may start only after its node has erased. Entries from the leader's memory would bring deleted data into its log.
 func TestErasedEntriesAreSentToNobody(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testErasedEntriesAreSentToNobody)
+}
+
+func testErasedEntriesAreSentToNobody(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.cutOff(3, true)
 	c.add(g1, "sum", quick, 1, 2, 3)

@@ -9,7 +9,10 @@ import (
 
 // Such an entry would stop all members, and again at each start.
 func TestTheEntryThatMakesAnObjectMayAskForAChecksum(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTheEntryThatMakesAnObjectMayAskForAChecksum)
+}
+
+func testTheEntryThatMakesAnObjectMayAskForAChecksum(t *testing.T) {
 	d := group.DefineObject("tally", func() *int { return new(int) })
 	group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
 	c := newCluster(t, 1, d)

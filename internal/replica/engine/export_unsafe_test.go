@@ -97,6 +97,10 @@ func (f *follower) takesEntries() {
 
 // The exported state contains all durable entries, and no entry whose write hangs.
 func TestExportUnsafeHasWhatIsDurable(t *testing.T) {
+	inBubble(t, testExportUnsafeHasWhatIsDurable)
+}
+
+func testExportUnsafeHasWhatIsDurable(t *testing.T) {
 	f := newFollower(t)
 	open := make(chan struct{})
 	f.nodes[1].fs.SetFault(func(op crashfs.Op) error {
@@ -125,6 +129,10 @@ func TestExportUnsafeHasWhatIsDurable(t *testing.T) {
 
 // The exported state has entries that may not be committed; the member's own state does not.
 func TestExportUnsafeDoesNotChangeTheMember(t *testing.T) {
+	inBubble(t, testExportUnsafeDoesNotChangeTheMember)
+}
+
+func testExportUnsafeDoesNotChangeTheMember(t *testing.T) {
 	f := newFollower(t)
 	before, at := f.local(1, g1), f.status().Applied
 	if _, n := f.export(1); n == before {
@@ -139,6 +147,10 @@ func TestExportUnsafeDoesNotChangeTheMember(t *testing.T) {
 
 // After its log was read, the member must not help to acknowledge anything: that would be lost.
 func TestFencedMemberAcknowledgesNothing(t *testing.T) {
+	inBubble(t, testFencedMemberAcknowledgesNothing)
+}
+
+func testFencedMemberAcknowledgesNothing(t *testing.T) {
 	f := newFollower(t)
 	f.export(1)
 	f.send(3)
@@ -156,7 +168,9 @@ func TestFencedMemberAcknowledgesNothing(t *testing.T) {
 
 // A recovery may still replace the group by the exported state. Until it is certain that this will not happen, the
 // member stays fenced, even after a restart.
-func TestFenceSurvivesARestart(t *testing.T) {
+func TestFenceSurvivesARestart(t *testing.T) { inBubble(t, testFenceSurvivesARestart) }
+
+func testFenceSurvivesARestart(t *testing.T) {
 	f := newFollower(t)
 	f.export(2)
 	f.stop(1)
@@ -187,7 +201,9 @@ func TestFenceSurvivesARestart(t *testing.T) {
 }
 
 // If the log cannot be applied to its end, the export fails and the member continues.
-func TestFailedExportFencesNobody(t *testing.T) {
+func TestFailedExportFencesNobody(t *testing.T) { inBubble(t, testFailedExportFencesNobody) }
+
+func testFailedExportFencesNobody(t *testing.T) {
 	f := newFollower(t)
 	f.sendBody(3, []byte("no batch"))
 	f.eventually("it is durable", func() bool { return f.status().Durable == 3 })
@@ -202,7 +218,10 @@ func TestFailedExportFencesNobody(t *testing.T) {
 
 // If the log was compacted, the export begins with the snapshot.
 func TestExportUnsafeBeginsWithTheSnapshot(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testExportUnsafeBeginsWithTheSnapshot)
+}
+
+func testExportUnsafeBeginsWithTheSnapshot(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := quick
 	config.SnapshotLeast, config.SnapshotMost = 2000, 4000
@@ -230,6 +249,10 @@ func TestExportUnsafeBeginsWithTheSnapshot(t *testing.T) {
 
 // The end of a group is the last thing in its log. The state before it must not become a group again.
 func TestExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
+	inBubble(t, testExportUnsafeRefusesAGroupThatEnds)
+}
+
+func testExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
 	f := newFollower(t)
 	f.sendBody(3, logentry.AppendItem(logentry.AppendHeader(nil, 1), &protocol.Item{Kind: protocol.ItemEndUnused, Body: number(2)}))
 	f.eventually("the end is durable", func() bool { return f.status().Durable == 3 })
@@ -243,6 +266,10 @@ func TestExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
 
 // Hazard 93: the commands of a group's first session are applied again when a recovery reads the log, also if there is no snapshot.
 func TestHazard93_ARecoveryKnowsTheFirstSession(t *testing.T) {
+	inBubble(t, testARecoveryKnowsTheFirstSession)
+}
+
+func testARecoveryKnowsTheFirstSession(t *testing.T) {
 	f := newFollower(t)
 	f.sendBody(3, logentry.AppendItem(logentry.AppendHeader(nil, 1), &protocol.Item{Session: session.FirstSession(g1), Sequence: 1 << session.SlotBits, Body: number(5)}))
 	f.eventually("the command is durable", func() bool { return f.status().Durable == 3 })

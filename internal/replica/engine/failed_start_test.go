@@ -13,6 +13,10 @@ import (
 // A member that could not start has no core. All calls and messages for it are refused, and nothing ends the process or
 // another group.
 func TestHazard49_MemberThatCouldNotStartHarmsNobody(t *testing.T) {
+	inBubble(t, testMemberThatCouldNotStartHarmsNobody)
+}
+
+func testMemberThatCouldNotStartHarmsNobody(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	h := c.host(1)
 	c.add(8, "sum", quick, 1)

@@ -11,6 +11,10 @@ import (
 // The first leader of a group needs no election. After a crash it may have lost entries that the others have acknowledged. If it led the
 // same term again, it would give their indexes to other entries.
 func TestHazard75_TheFirstLeaderLeadsItsTermOnce(t *testing.T) {
+	inBubble(t, testTheFirstLeaderLeadsItsTermOnce)
+}
+
+func testTheFirstLeaderLeadsItsTermOnce(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	config := quick
 	config.ElectionTimeout = time.Minute

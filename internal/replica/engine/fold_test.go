@@ -124,7 +124,10 @@ func TestTheSweepFoldsTailsWithinItsRound(t *testing.T) {
 
 // While a node churns, a member that has been away for long leaves after its call, and one that has just left stays.
 func TestOnlyMembersThatComeBackSoonStayWhileANodeChurns(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testOnlyMembersThatComeBackSoonStayWhileANodeChurns)
+}
+
+func testOnlyMembersThatComeBackSoonStayWhileANodeChurns(t *testing.T) {
 	const capacity = 100
 	c := newCluster(t, 1, sumType)
 	c.stop(1)

@@ -26,7 +26,9 @@ func (b *blob) Snapshot() (func(io.Writer) error, error) { return b.sum.Snapshot
 var blobType = group.RawType("blob", func() group.Machine { return new(blob) })
 
 // Commands beyond the limit of the log wait or are refused. They do not end the node.
-func TestTooMuchForTheLogWaits(t *testing.T) {
+func TestTooMuchForTheLogWaits(t *testing.T) { inBubble(t, testTooMuchForTheLogWaits) }
+
+func testTooMuchForTheLogWaits(t *testing.T) {
 	c := newCluster(t, 1, blobType)
 	c.stop(1)
 	c.maxQueued = 32 << 10
@@ -61,8 +63,9 @@ func TestTooMuchForTheLogWaits(t *testing.T) {
 }
 
 // A follower with a full disk falls behind, and catches up once there is space. The others continue meanwhile.
-func TestFollowersFullDisk(t *testing.T) {
-	t.Parallel()
+func TestFollowersFullDisk(t *testing.T) { inBubble(t, testFollowersFullDisk) }
+
+func testFollowersFullDisk(t *testing.T) {
 	c := newCluster(t, 3, attic{}) // with snapshots, the log would reuse its segments and be full only for moments
 	c.add(g1, "attic", quick, 1, 2, 3)
 	big := Proposal{Body: make([]byte, 64<<10)}
@@ -92,8 +95,9 @@ func TestFollowersFullDisk(t *testing.T) {
 }
 
 // A leader with a full disk refuses commands, and accepts them again when there is space.
-func TestLeadersFullDisk(t *testing.T) {
-	t.Parallel()
+func TestLeadersFullDisk(t *testing.T) { inBubble(t, testLeadersFullDisk) }
+
+func testLeadersFullDisk(t *testing.T) {
 	c := newCluster(t, 1, blobType)
 	c.add(g1, "blob", quick, 1)
 	big := Proposal{Body: make([]byte, 64<<10)}
@@ -127,7 +131,9 @@ type hoarder struct{ blob }
 func (*hoarder) Snapshot() (func(io.Writer) error, error) { return nil, errors.New("no snapshot") }
 
 // A leader with a full disk transfers its leadership to a node with space, even if its groups sleep.
-func TestLeadershipLeavesAFullDisk(t *testing.T) {
+func TestLeadershipLeavesAFullDisk(t *testing.T) { inBubble(t, testLeadershipLeavesAFullDisk) }
+
+func testLeadershipLeavesAFullDisk(t *testing.T) {
 	integration.Only(t)
 	c := newCluster(t, 3, group.RawType("hoarder", func() group.Machine { return new(hoarder) }), sumType)
 	c.add(g1, "hoarder", quick, 1, 2, 3)
@@ -175,7 +181,9 @@ func (s *counted) Snapshot() (func(io.Writer) error, error) {
 
 // Other programs may leave little space on a volume, and this may never change. A group must not write its whole state
 // again after every few commands then.
-func TestASmallDiskCostsFewSnapshots(t *testing.T) {
+func TestASmallDiskCostsFewSnapshots(t *testing.T) { inBubble(t, testASmallDiskCostsFewSnapshots) }
+
+func testASmallDiskCostsFewSnapshots(t *testing.T) {
 	var snapshots atomic.Int64
 	c := newCluster(t, 1, group.RawType("counted", func() group.Machine { return &counted{snapshots: &snapshots} }))
 	c.add(g1, "counted", quick, 1)
@@ -198,8 +206,9 @@ func TestASmallDiskCostsFewSnapshots(t *testing.T) {
 }
 
 // Timers need entries of the log, which a full disk refuses. They fire once there is space again.
-func TestTimersLeaveAFullDiskAlone(t *testing.T) {
-	t.Parallel()
+func TestTimersLeaveAFullDiskAlone(t *testing.T) { inBubble(t, testTimersLeaveAFullDiskAlone) }
+
+func testTimersLeaveAFullDiskAlone(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 1, typ, attic{})
 	sleepy := quick
@@ -255,7 +264,10 @@ func (g *great) Snapshot() (func(io.Writer) error, error) {
 // Hazard 97: members with a large state are unloaded with a part of the log. When the disk is short of space, they must give it up, although
 // nobody calls them.
 func TestHazard97_UnloadedMembersShrinkTheLog(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testUnloadedMembersShrinkTheLog)
+}
+
+func testUnloadedMembersShrinkTheLog(t *testing.T) {
 	c := newCluster(t, 1, group.RawType("great", func() group.Machine { return new(great) }))
 	groups := []ident.GroupID{2, 3, 4, 5}
 	big := Proposal{Body: make([]byte, 64<<10)}

@@ -11,7 +11,10 @@ import (
 )
 
 func TestAnEffectGivesUpOnlyAfterTheUpgrade(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnEffectGivesUpOnlyAfterTheUpgrade)
+}
+
+func testAnEffectGivesUpOnlyAfterTheUpgrade(t *testing.T) {
 	typ := group.Define("quitter", func() *int { return new(int) })
 	lost := group.Command0(typ, "lost", func(n *int) (int, error) { *n++; return *n, nil })
 	mail := group.Effect(typ, "mail", func(context.Context, group.Caller, string, int) error { return lost.GiveUp() })

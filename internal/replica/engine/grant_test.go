@@ -10,7 +10,9 @@ import (
 
 // A grant is valid for one member. If the member is replaced on this node before the query is answered, the new
 // member's answer does not count: it may know nothing yet.
-func TestAGrantIsForOneMember(t *testing.T) {
+func TestAGrantIsForOneMember(t *testing.T) { inBubble(t, testAGrantIsForOneMember) }
+
+func testAGrantIsForOneMember(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
@@ -42,7 +44,9 @@ func TestAGrantIsForOneMember(t *testing.T) {
 }
 
 // An answer under a lease counts only if the lease still holds after the answer was computed.
-func TestAGrantEndsWithItsLease(t *testing.T) {
+func TestAGrantEndsWithItsLease(t *testing.T) { inBubble(t, testAGrantEndsWithItsLease) }
+
+func testAGrantEndsWithItsLease(t *testing.T) {
 	h := newCluster(t, 1, sumType).host(1)
 	if !h.Calls.Expired(ReadGrant{LeaseUntil: 1}) || h.Calls.Expired(ReadGrant{LeaseUntil: 1 << 62}) {
 		t.Fatal("it does not end with its lease")
@@ -50,6 +54,10 @@ func TestAGrantEndsWithItsLease(t *testing.T) {
 }
 
 func TestAnAnswerOutlastsItsLeaseButNotItsTerm(t *testing.T) {
+	inBubble(t, testAnAnswerOutlastsItsLeaseButNotItsTerm)
+}
+
+func testAnAnswerOutlastsItsLeaseButNotItsTerm(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	var leader ident.NodeID

@@ -21,6 +21,10 @@ import (
 // If a member is destroyed while it receives a snapshot, nothing of the snapshot stays, and the member's successor does
 // not get it.
 func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
+	inBubble(t, testSnapshotForADestroyedMember)
+}
+
+func testSnapshotForADestroyedMember(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	h := c.host(1)
 	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
@@ -94,6 +98,10 @@ func (k *keeper) Restore(io.Reader) error { return nil }
 // The leader applies exactly the bytes in the log, even if the caller changes the command although it must not.
 // Otherwise the leader would differ from the other members.
 func TestHazard43_TheLeaderAppliesTheLogsBytes(t *testing.T) {
+	inBubble(t, testTheLeaderAppliesTheLogsBytes)
+}
+
+func testTheLeaderAppliesTheLogsBytes(t *testing.T) {
 	var mu sync.Mutex
 	var machines []*keeper
 	typ := group.RawType("keeper", func() group.Machine {
@@ -152,8 +160,8 @@ func TestHazard43_TheLeaderAppliesTheLogsBytes(t *testing.T) {
 
 // Commands beyond the limits are refused at once. When the overload is over, the group works as before, and has applied
 // exactly the commands that it acknowledged.
+// It runs alone and in real time, since the flood would stop a virtual clock.
 func TestHazard46_OverloadPassesWithItsCause(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 3, sumType)
 	c.maxQueued = 16 << 10
 	for id := range c.nodes {

@@ -35,7 +35,10 @@ func (c *cluster) hold(node, driver ident.NodeID) (batch *held.Batch) {
 
 // A leader commits by a heartbeat only what its follower has acknowledged. A held follower that lacks it was rolled back.
 func TestHazard305_AHeldMemberThatLacksWhatItAcknowledgedStops(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAHeldMemberThatLacksWhatItAcknowledgedStops)
+}
+
+func testAHeldMemberThatLacksWhatItAcknowledgedStops(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	leader, follower, _ := c.idleGroup()
 	batch := c.hold(follower, leader)
@@ -73,7 +76,10 @@ func TestHazard305_AHeldMemberThatLacksWhatItAcknowledgedStops(t *testing.T) {
 
 // The winner may have left the group when the batch ends, or the batch may be interrupted.
 func TestHazard305_AnElectionInABatchIsReportedOnce(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnElectionInABatchIsReportedOnce)
+}
+
+func testAnElectionInABatchIsReportedOnce(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	var mu sync.Mutex
 	var elected []Info

@@ -17,6 +17,10 @@ import (
 // A hook that does not return delays only the commands of its group. The group's state can still be read. Other groups
 // continue, even if every worker of the node is in such a hook. The host reports the running hooks.
 func TestAHookThatHangsHoldsUpItsGroupOnly(t *testing.T) {
+	inBubble(t, testAHookThatHangsHoldsUpItsGroupOnly)
+}
+
+func testAHookThatHangsHoldsUpItsGroupOnly(t *testing.T) {
 	integration.Only(t)
 	leave, inside := make(chan struct{}), make(chan string, 64)
 	c := newHookedCluster(t, 1, func(ident.NodeID) group.Hooks {
@@ -57,6 +61,10 @@ func TestAHookThatHangsHoldsUpItsGroupOnly(t *testing.T) {
 
 // A query waits for a running command, but no longer than its context allows.
 func TestALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
+	inBubble(t, testALocalQueryWaitsNoLongerThanItMay)
+}
+
+func testALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	m := c.host(c.leader(g1)).member(g1)
@@ -90,6 +98,10 @@ func TestALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
 
 // If a node's member is replaced by another one of the same group, WhileLeading still runs only once at a time.
 func TestWhileLeadingWaitsForThatOfAnEarlierMember(t *testing.T) {
+	inBubble(t, testWhileLeadingWaitsForThatOfAnEarlierMember)
+}
+
+func testWhileLeadingWaitsForThatOfAnEarlierMember(t *testing.T) {
 	stays := newStays(1)
 	c := newHookedCluster(t, 1, func(id ident.NodeID) group.Hooks { return stays[id].hooks() })
 	closing(t, stays)
@@ -115,6 +127,10 @@ func TestWhileLeadingWaitsForThatOfAnEarlierMember(t *testing.T) {
 
 // A member is listed before its first task has given it a machine.
 func TestALocalQueryOfANewMemberWaitsForItsMachine(t *testing.T) {
+	inBubble(t, testALocalQueryOfANewMemberWaitsForItsMachine)
+}
+
+func testALocalQueryOfANewMemberWaitsForItsMachine(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	for g := range ident.GroupID(50) {
 		c.add(g1+g, "sum", quick, 1)

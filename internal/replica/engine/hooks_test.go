@@ -121,7 +121,9 @@ func (c *cluster) termOn(id ident.NodeID, g ident.GroupID) uint64 {
 	return info.Term
 }
 
-func TestHooksAreToldWhatHappens(t *testing.T) {
+func TestHooksAreToldWhatHappens(t *testing.T) { inBubble(t, testHooksAreToldWhatHappens) }
+
+func testHooksAreToldWhatHappens(t *testing.T) {
 	diaries := newDiaries(3)
 	c := newHookedCluster(t, 3, func(id ident.NodeID) group.Hooks { return diaries[id].hooks() })
 	c.add(g1, "sum", quick, 1, 2, 3)
@@ -166,7 +168,9 @@ func TestHooksAreToldWhatHappens(t *testing.T) {
 	}
 }
 
-func TestHooksAreToldOfMembers(t *testing.T) {
+func TestHooksAreToldOfMembers(t *testing.T) { inBubble(t, testHooksAreToldOfMembers) }
+
+func testHooksAreToldOfMembers(t *testing.T) {
 	diaries := newDiaries(4)
 	c := newHookedCluster(t, 4, func(id ident.NodeID) group.Hooks { return diaries[id].hooks() })
 	c.add(g1, "sum", quick, 1, 2, 3)
@@ -240,6 +244,10 @@ func closing(t *testing.T, stays map[ident.NodeID]*stay) {
 }
 
 func TestWhileLeadingEndsWithATransfer(t *testing.T) {
+	inBubble(t, testWhileLeadingEndsWithATransfer)
+}
+
+func testWhileLeadingEndsWithATransfer(t *testing.T) {
 	stays := newStays(3)
 	c := newHookedCluster(t, 3, func(id ident.NodeID) group.Hooks { return stays[id].hooks() })
 	closing(t, stays)
@@ -271,6 +279,10 @@ func TestWhileLeadingEndsWithATransfer(t *testing.T) {
 
 // If a leadership begins and ends before the previous call of WhileLeading has returned, there is no call for it.
 func TestWhileLeadingSkipsALeadershipThatIsOver(t *testing.T) {
+	inBubble(t, testWhileLeadingSkipsALeadershipThatIsOver)
+}
+
+func testWhileLeadingSkipsALeadershipThatIsOver(t *testing.T) {
 	stays := newStays(3)
 	c := newHookedCluster(t, 3, func(id ident.NodeID) group.Hooks { return stays[id].hooks() })
 	closing(t, stays)
@@ -293,7 +305,10 @@ func TestWhileLeadingSkipsALeadershipThatIsOver(t *testing.T) {
 }
 
 func TestWhileLeadingEndsWhereTheQuorumIsLost(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testWhileLeadingEndsWhereTheQuorumIsLost)
+}
+
+func testWhileLeadingEndsWhereTheQuorumIsLost(t *testing.T) {
 	stays := newStays(3)
 	c := newHookedCluster(t, 3, func(id ident.NodeID) group.Hooks { return stays[id].hooks() })
 	closing(t, stays)
@@ -314,6 +329,10 @@ func TestWhileLeadingEndsWhereTheQuorumIsLost(t *testing.T) {
 }
 
 func TestWhileLeadingEndsWithItsMember(t *testing.T) {
+	inBubble(t, testWhileLeadingEndsWithItsMember)
+}
+
+func testWhileLeadingEndsWithItsMember(t *testing.T) {
 	stays := newStays(1)
 	c := newHookedCluster(t, 1, func(id ident.NodeID) group.Hooks { return stays[id].hooks() })
 	closing(t, stays)
@@ -349,8 +368,9 @@ func (b *syncBuffer) String() string {
 	return b.b.String()
 }
 
-func TestPanickingHooksDoNoHarm(t *testing.T) {
-	t.Parallel()
+func TestPanickingHooksDoNoHarm(t *testing.T) { inBubble(t, testPanickingHooksDoNoHarm) }
+
+func testPanickingHooksDoNoHarm(t *testing.T) {
 	all := group.Hooks{
 		OnElected:       func(string, uint64) { panic("as planned") },
 		OnDeposed:       func(string, uint64) { panic("as planned") },
@@ -389,6 +409,10 @@ func TestPanickingHooksDoNoHarm(t *testing.T) {
 
 // The members of groups whose type had no hooks may have been unloaded, so that they have a snapshot and no log.
 func TestHooksAreToldOfAMemberWithoutALog(t *testing.T) {
+	inBubble(t, testHooksAreToldOfAMemberWithoutALog)
+}
+
+func testHooksAreToldOfAMemberWithoutALog(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", drowsy(), 1)
 	c.command(g1, Proposal{Body: number(5)})

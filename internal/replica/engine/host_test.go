@@ -12,8 +12,9 @@ import (
 
 const g1 ident.GroupID = 7
 
-func TestCommandsReachAllMembers(t *testing.T) {
-	t.Parallel()
+func TestCommandsReachAllMembers(t *testing.T) { inBubble(t, testCommandsReachAllMembers) }
+
+func testCommandsReachAllMembers(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	for range 100 {
@@ -27,7 +28,9 @@ func TestCommandsReachAllMembers(t *testing.T) {
 	}
 }
 
-func TestOneMemberGroup(t *testing.T) {
+func TestOneMemberGroup(t *testing.T) { inBubble(t, testOneMemberGroup) }
+
+func testOneMemberGroup(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	c.command(g1, Proposal{Body: number(5)})
@@ -38,8 +41,9 @@ func TestOneMemberGroup(t *testing.T) {
 	}
 }
 
-func TestRetriedCommandAppliesOnce(t *testing.T) {
-	t.Parallel()
+func TestRetriedCommandAppliesOnce(t *testing.T) { inBubble(t, testRetriedCommandAppliesOnce) }
+
+func testRetriedCommandAppliesOnce(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	session := c.register(g1)
@@ -52,8 +56,9 @@ func TestRetriedCommandAppliesOnce(t *testing.T) {
 	}
 }
 
-func TestLeaderDiesAndReturns(t *testing.T) {
-	t.Parallel()
+func TestLeaderDiesAndReturns(t *testing.T) { inBubble(t, testLeaderDiesAndReturns) }
+
+func testLeaderDiesAndReturns(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	session := c.register(g1)
@@ -73,8 +78,9 @@ func TestLeaderDiesAndReturns(t *testing.T) {
 	}
 }
 
-func TestAllRestart(t *testing.T) {
-	t.Parallel()
+func TestAllRestart(t *testing.T) { inBubble(t, testAllRestart) }
+
+func testAllRestart(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	for range 50 {
@@ -92,7 +98,10 @@ func TestAllRestart(t *testing.T) {
 }
 
 func TestSnapshotsCompactTheLogAndFeedTheLate(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testSnapshotsCompactTheLogAndFeedTheLate)
+}
+
+func testSnapshotsCompactTheLogAndFeedTheLate(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := quick
 	config.SnapshotLeast, config.SnapshotMost = 2000, 4000
@@ -120,8 +129,9 @@ func TestSnapshotsCompactTheLogAndFeedTheLate(t *testing.T) {
 	c.eventually("the late member resumes from its snapshot", func() bool { return c.local(late, g1) == 501 })
 }
 
-func TestSleepingGroupWakes(t *testing.T) {
-	t.Parallel()
+func TestSleepingGroupWakes(t *testing.T) { inBubble(t, testSleepingGroupWakes) }
+
+func testSleepingGroupWakes(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := quick
 	config.SleepAfter = 100 * time.Millisecond
@@ -151,6 +161,10 @@ func TestSleepingGroupWakes(t *testing.T) {
 
 // The leader of a sleeping group gets no messages. It must still notice when a majority of the nodes is gone.
 func TestSleepingLeaderNoticesThatItsQuorumIsGone(t *testing.T) {
+	inBubble(t, testSleepingLeaderNoticesThatItsQuorumIsGone)
+}
+
+func testSleepingLeaderNoticesThatItsQuorumIsGone(t *testing.T) {
 	integration.Only(t)
 	c := newCluster(t, 3, sumType)
 	config := quick
@@ -185,8 +199,9 @@ func TestSleepingLeaderNoticesThatItsQuorumIsGone(t *testing.T) {
 	state.Close()
 }
 
-func TestMembersMove(t *testing.T) {
-	t.Parallel()
+func TestMembersMove(t *testing.T) { inBubble(t, testMembersMove) }
+
+func testMembersMove(t *testing.T) {
 	c := newCluster(t, 4, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	c.command(g1, Proposal{Body: number(9)})
@@ -238,8 +253,9 @@ func TestMembersMove(t *testing.T) {
 	}
 }
 
-func TestCutOffLeaderAnswersNothing(t *testing.T) {
-	t.Parallel()
+func TestCutOffLeaderAnswersNothing(t *testing.T) { inBubble(t, testCutOffLeaderAnswersNothing) }
+
+func testCutOffLeaderAnswersNothing(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	c.command(g1, Proposal{Body: number(1)})
@@ -255,7 +271,9 @@ func TestCutOffLeaderAnswersNothing(t *testing.T) {
 }
 
 // A machine that panics ends its member, not the process or another group.
-func TestPanickingMachineFailsAlone(t *testing.T) {
+func TestPanickingMachineFailsAlone(t *testing.T) { inBubble(t, testPanickingMachineFailsAlone) }
+
+func testPanickingMachineFailsAlone(t *testing.T) {
 	c := newCluster(t, 1, sumType, group.RawType("bad", func() group.Machine { return panicking{new(sum)} }))
 	c.add(g1, "bad", quick, 1)
 	c.add(8, "sum", quick, 1)

@@ -14,8 +14,9 @@ import (
 
 // Hazard 23: if a leader's disk hangs but its network works, it stops sending the messages that keep its leadership. So
 // another member takes over.
-func TestHazard23_HungLeaderIsReplaced(t *testing.T) {
-	t.Parallel()
+func TestHazard23_HungLeaderIsReplaced(t *testing.T) { inBubble(t, testHungLeaderIsReplaced) }
+
+func testHungLeaderIsReplaced(t *testing.T) {
 	c := newCluster(t, 3, blobType)
 	c.add(g1, "blob", quick, 1, 2, 3)
 	c.command(g1, Proposal{Body: []byte("x")})
@@ -49,7 +50,10 @@ func TestHazard23_HungLeaderIsReplaced(t *testing.T) {
 
 // Hazard 137: a node whose disk hangs still answers the leaders of other groups. This must not keep the leadership of its sleeping groups.
 func TestHazard137_AHungNodeLosesItsSleepingGroups(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAHungNodeLosesItsSleepingGroups)
+}
+
+func testAHungNodeLosesItsSleepingGroups(t *testing.T) {
 	const busy = g1 + 1
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
@@ -80,7 +84,10 @@ func TestHazard137_AHungNodeLosesItsSleepingGroups(t *testing.T) {
 
 // Hazard 137: that is because only the messages of its leaders count as signs of life, and it holds those back.
 func TestHazard137_OnlyALeadersMessageRevivesANode(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testOnlyALeadersMessageRevivesANode)
+}
+
+func testOnlyALeadersMessageRevivesANode(t *testing.T) {
 	c := newCluster(t, 2, sumType)
 	c.add(g1, "sum", quick, 1, 2)
 	c.command(g1, Proposal{Body: number(5)})
@@ -102,8 +109,7 @@ func TestHazard155_AHungNodeRefusesCallsOfSleepingGroups(t *testing.T) {
 	loaded := drowsy()
 	loaded.UnloadAfter = -1
 	for name, config := range map[string]group.Config{"loaded": loaded, "unloaded": drowsy()} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			const busy = g1 + 1
 			c := newCluster(t, 3, sumType)
 			c.add(g1, "sum", config, 1, 2, 3)

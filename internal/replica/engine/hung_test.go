@@ -13,7 +13,10 @@ import (
 // A leader whose disk hangs loses its leadership, and answers the waiting callers. This also works when its log is full
 // of waiting writes.
 func TestHazard23_HungDiskGivesWayAndAnswersCallers(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testHungDiskGivesWayAndAnswersCallers)
+}
+
+func testHungDiskGivesWayAndAnswersCallers(t *testing.T) {
 	c := newCluster(t, 3, blobType)
 	c.maxQueued = 64 << 10
 	for id := range c.nodes {
@@ -59,7 +62,9 @@ func TestHazard23_HungDiskGivesWayAndAnswersCallers(t *testing.T) {
 }
 
 // While the log is busy, a few callers may wait for it. They are not refused.
-func TestHazard46_AFewMayWaitForABusyLog(t *testing.T) {
+func TestHazard46_AFewMayWaitForABusyLog(t *testing.T) { inBubble(t, testAFewMayWaitForABusyLog) }
+
+func testAFewMayWaitForABusyLog(t *testing.T) {
 	c := newCluster(t, 1, blobType)
 	c.maxQueued = 16 << 10
 	c.stop(1)

@@ -31,6 +31,10 @@ func sendSum(t *testing.T, h *Host, spec Spec, index, n uint64) {
 
 // A second snapshot may arrive before the log was reset for the first one. It is refused, and the member continues.
 func TestSnapshotDuringInstallIsRefused(t *testing.T) {
+	inBubble(t, testSnapshotDuringInstallIsRefused)
+}
+
+func testSnapshotDuringInstallIsRefused(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	h := c.host(ident.NodeID(1))
@@ -77,6 +81,10 @@ func (f *frugal) Restore(r io.Reader) error {
 
 // There may be too little memory for a large state and its replacement together.
 func TestInstallLetsGoOfTheOldStateFirst(t *testing.T) {
+	inBubble(t, testInstallLetsGoOfTheOldStateFirst)
+}
+
+func testInstallLetsGoOfTheOldStateFirst(t *testing.T) {
 	var state *rsm.State
 	old := func() group.Machine { return state.Machine() } // asked by the member's own apply worker
 	c := newCluster(t, 1, group.RawType("sum", func() group.Machine { return &frugal{old: old} }))

@@ -9,7 +9,10 @@ import (
 )
 
 func TestHazard489_UnloadedFollowersJournalTheirTails(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testUnloadedFollowersJournalTheirTails)
+}
+
+func testUnloadedFollowersJournalTheirTails(t *testing.T) {
 	o := newSleepyObject(t)
 	d := &o.host(2).Directory
 	if _, _, known := d.Appended(0); known {
@@ -32,7 +35,10 @@ func TestHazard489_UnloadedFollowersJournalTheirTails(t *testing.T) {
 }
 
 func TestLogEndsOfManyGroupsKeepTheirOrder(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testLogEndsOfManyGroupsKeepTheirOrder)
+}
+
+func testLogEndsOfManyGroupsKeepTheirOrder(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
@@ -61,7 +67,10 @@ func lastIndexOf(t *testing.T, d *Directory, g ident.GroupID) (last uint64) {
 
 // The member acknowledges such an entry when its leader repeats it, and writes nothing then.
 func TestHazard489_AnUncommittedEntryOnDiskIsReported(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnUncommittedEntryOnDiskIsReported)
+}
+
+func testAnUncommittedEntryOnDiskIsReported(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(1)})

@@ -49,7 +49,10 @@ func inMemory() group.Config {
 
 // Hazard 89: a node may have led very many sleeping groups. When it is lost, they sleep on, and the next call of each elects a leader.
 func TestHazard89_ALostNodeWakesNoSleepingGroup(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALostNodeWakesNoSleepingGroup)
+}
+
+func testALostNodeWakesNoSleepingGroup(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", inMemory(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
@@ -71,7 +74,10 @@ func TestHazard89_ALostNodeWakesNoSleepingGroup(t *testing.T) {
 // Hazard 89: a node that heard nobody for a while, but was heard, forgets that it leads its sleeping groups. It leads them again with the next
 // call, although the others still know it as their leader.
 func TestHazard89_ALeaderThatForgotThatItLeadsIsElected(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderThatForgotThatItLeadsIsElected)
+}
+
+func testALeaderThatForgotThatItLeadsIsElected(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := inMemory()
 	config.ElectionTimeout = time.Minute // the others must not wait for it
@@ -100,7 +106,10 @@ func TestHazard89_ALeaderThatForgotThatItLeadsIsElected(t *testing.T) {
 
 // A firewall or a wrong MTU can leave a node able to send but not to receive. No call reaches it then.
 func TestHazard499_ALeaderThatHearsNobodyIsReplacedByACall(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderThatHearsNobodyIsReplacedByACall)
+}
+
+func testALeaderThatHearsNobodyIsReplacedByACall(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", inMemory(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
@@ -126,7 +135,10 @@ func TestHazard499_ALeaderThatHearsNobodyIsReplacedByACall(t *testing.T) {
 
 // Hazard 89: members without a leader are unloaded like others.
 func TestHazard89_AMemberWithoutALeaderIsUnloaded(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAMemberWithoutALeaderIsUnloaded)
+}
+
+func testAMemberWithoutALeaderIsUnloaded(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := drowsy()
 	config.UnloadAfter = 3 * time.Second // longer than the loss needs to be noticed
@@ -138,8 +150,9 @@ func TestHazard89_AMemberWithoutALeaderIsUnloaded(t *testing.T) {
 }
 
 // Hazard 58: a timer fires although the leader's node was lost while the group slept, and nobody calls the group.
-func TestHazard58_ATimerElectsALeader(t *testing.T) {
-	t.Parallel()
+func TestHazard58_ATimerElectsALeader(t *testing.T) { inBubble(t, testATimerElectsALeader) }
+
+func testATimerElectsALeader(t *testing.T) {
 	w := &world{}
 	typ := newTower(w)
 	c := newCluster(t, 3, typ)
@@ -158,7 +171,10 @@ func TestHazard58_ATimerElectsALeader(t *testing.T) {
 
 // Hazard 71: a leader fails while its group sleeps, and the messages that tell the others are lost. They hear of it without a call.
 func TestHazard71_TheOthersHearOfAFailedLeaderLater(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTheOthersHearOfAFailedLeaderLater)
+}
+
+func testTheOthersHearOfAFailedLeaderLater(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	stores := withFaults(c)
 	for _, s := range stores {
@@ -192,7 +208,10 @@ func TestHazard71_TheOthersHearOfAFailedLeaderLater(t *testing.T) {
 
 // Hazard 89: the disk of a node fails that led very many sleeping groups. The node falls silent, and wakes none of them.
 func TestHazard89_AFailedDiskWakesNoSleepingGroup(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAFailedDiskWakesNoSleepingGroup)
+}
+
+func testAFailedDiskWakesNoSleepingGroup(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", inMemory(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
@@ -215,7 +234,10 @@ func TestHazard89_AFailedDiskWakesNoSleepingGroup(t *testing.T) {
 
 // Hazard 89: very many groups lose their leader that need one at once. They elect a few at a time.
 func TestHazard89_GroupsThatNeedALeaderWakeAFewAtATime(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testGroupsThatNeedALeaderWakeAFewAtATime)
+}
+
+func testGroupsThatNeedALeaderWakeAFewAtATime(t *testing.T) {
 	c := newCluster(t, 1, group.WithHooks(sumType, group.Hooks{}))
 	h := c.host(1)
 	groups := ident.GroupID(2 * wakesPerTick * len(h.loops))
@@ -260,7 +282,10 @@ func TestHazard89_GroupsThatNeedALeaderWakeAFewAtATime(t *testing.T) {
 
 // Hazard 109: a sleeping group in memory without a quorum is not asked to elect a leader.
 func TestHazard109_AGroupWithoutAQuorumMayNotElect(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAGroupWithoutAQuorumMayNotElect)
+}
+
+func testAGroupWithoutAQuorumMayNotElect(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", inMemory(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
@@ -273,7 +298,10 @@ func TestHazard109_AGroupWithoutAQuorumMayNotElect(t *testing.T) {
 // Hazard 125: the leader's node is lost while another member is being loaded. That member must not name the lost leader: it sleeps, so nothing
 // would correct it, and each call to it would go to the lost node.
 func TestHazard125_ALeaderIsLostWhileAMemberIsLoaded(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderIsLostWhileAMemberIsLoaded)
+}
+
+func testALeaderIsLostWhileAMemberIsLoaded(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	stores := withFaults(c)
 	for _, s := range stores {
@@ -285,7 +313,7 @@ func TestHazard125_ALeaderIsLostWhileAMemberIsLoaded(t *testing.T) {
 	asked := dead%3 + 1
 	h, s := c.host(asked), stores[asked]
 	before := s.asked.Load()
-	s.reads.Lock()
+	resume := s.pauseReads()
 	loaded := make(chan Info, 1)
 	h.loader.load(g1, false, 0, func(error) {
 		info, _ := h.Directory.Info(g1)
@@ -297,7 +325,7 @@ func TestHazard125_ALeaderIsLostWhileAMemberIsLoaded(t *testing.T) {
 		info, _ := h.Directory.Info(g1)
 		return info.Leader == 0
 	})
-	s.reads.Unlock()
+	resume()
 	if info := <-loaded; info.Leader != 0 {
 		t.Errorf("the loaded member names node %d as the leader, which is lost: %+v", info.Leader, info)
 	}

@@ -36,8 +36,9 @@ func (c *cluster) awaitLease(want durable.Lease, on ...ident.NodeID) {
 	}
 }
 
-func TestHazard370_ALeaseIsTurnedOnAndOff(t *testing.T) {
-	t.Parallel()
+func TestHazard370_ALeaseIsTurnedOnAndOff(t *testing.T) { inBubble(t, testALeaseIsTurnedOnAndOff) }
+
+func testALeaseIsTurnedOnAndOff(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	off := quietLease
 	off.LeaseDrift, off.SleepAfter, off.UnloadAfter = 0, 200*time.Millisecond, time.Millisecond
@@ -113,7 +114,10 @@ func TestHazard370_AMemberWithADamagedRecordOutlastsAnyPromise(t *testing.T) {
 }
 
 func TestALeaderGetsItsLeaseBackAfterAFailedTransfer(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderGetsItsLeaseBackAfterAFailedTransfer)
+}
+
+func testALeaderGetsItsLeaseBackAfterAFailedTransfer(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quietLease, 1, 2, 3)
 	c.command(g1, Proposal{Body: number(1)})

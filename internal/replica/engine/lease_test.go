@@ -137,7 +137,10 @@ func (c *cluster) withStandingGrant(f func(*member)) (m *member) {
 }
 
 func TestHazard296_QueriesRenewTheLeaseOfAQuietGroup(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testQueriesRenewTheLeaseOfAQuietGroup)
+}
+
+func testQueriesRenewTheLeaseOfAQuietGroup(t *testing.T) {
 	c, _ := quietGroup(t, quietLease)
 	c.eventually("a lease is renewed before it ends", func() bool {
 		first := c.leaseGrant()
@@ -154,7 +157,10 @@ func TestHazard296_QueriesRenewTheLeaseOfAQuietGroup(t *testing.T) {
 
 // A follower of release 4 would take a quiet leader for dead.
 func TestHazard297_LeasesNeedHeartbeatsUnderOlderRules(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testLeasesNeedHeartbeatsUnderOlderRules)
+}
+
+func testLeasesNeedHeartbeatsUnderOlderRules(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.stop(1)
 	c.rules = map[ident.NodeID]uint8{1: feature.Release4}
@@ -173,7 +179,10 @@ func TestHazard297_LeasesNeedHeartbeatsUnderOlderRules(t *testing.T) {
 }
 
 func TestHazard298_AStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAStandingGrantEndsWithTheNextCommitOrATransfer)
+}
+
+func testAStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) {
 	c, _ := quietGroup(t, quietLease)
 	stand := func() *member {
 		return c.withStandingGrant(func(m *member) {
@@ -209,7 +218,10 @@ func TestHazard298_AStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) 
 
 // A follower that answers a query must learn the commit index. It need not hear the same index again for each query.
 func TestHazard292_ALeaseTellsFollowersOfEachCommitOnce(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaseTellsFollowersOfEachCommitOnce)
+}
+
+func testALeaseTellsFollowersOfEachCommitOnce(t *testing.T) {
 	c, _ := quietGroup(t, quietLease)
 	var sent atomic.Int64
 	c.loses.Store(new(func(m *consensus.Message) bool {
@@ -240,7 +252,10 @@ func TestHazard292_ALeaseTellsFollowersOfEachCommitOnce(t *testing.T) {
 
 // Only the event loop may begin a watch, so a watch must not use the standing grant.
 func TestHazard298_WatchesBeginOnTheEventLoopUnderALease(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testWatchesBeginOnTheEventLoopUnderALease)
+}
+
+func testWatchesBeginOnTheEventLoopUnderALease(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", group.Config{LeaseDrift: time.Millisecond}, 1)
 	c.command(g1, Proposal{Body: number(5)})

@@ -18,7 +18,10 @@ func (h *Host) hearLeader(from ident.NodeID, boot uint64) {
 // Hazard 44: a group can fall asleep through the messages of a node whose heartbeats were missed. If that node then
 // fails before its next heartbeat, this must count as a new silence. Otherwise nothing wakes the group.
 func TestHazard44_AMessageOfALeaderEndsTheSilenceOfANode(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAMessageOfALeaderEndsTheSilenceOfANode)
+}
+
+func testAMessageOfALeaderEndsTheSilenceOfANode(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
 	c.leader(g1)
@@ -35,7 +38,10 @@ func TestHazard44_AMessageOfALeaderEndsTheSilenceOfANode(t *testing.T) {
 // Hazard 121: a group can begin, fall asleep and be unloaded before the first heartbeat of its leader's node. That heartbeat must not look like
 // one of another process, or the group would have lost its leader.
 func TestHazard121_TheFirstHeartbeatEndsNoLeadership(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTheFirstHeartbeatEndsNoLeadership)
+}
+
+func testTheFirstHeartbeatEndsNoLeadership(t *testing.T) {
 	h := newCluster(t, 1, sumType).host(1)
 	h.Health.peers.Count([]ident.NodeID{2}, nil, h.exec.Monotonic)
 	h.hearLeader(2, 7)
@@ -70,7 +76,10 @@ func TestHazard121_APausedNodeMissesNobody(t *testing.T) {
 
 // Hazard 119: a member was just added to a group and does not know yet who is in it. Its node must not seem to be lost.
 func TestHazard119_ANodeAnswersOthersThatItDoesNotKnow(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testANodeAnswersOthersThatItDoesNotKnow)
+}
+
+func testANodeAnswersOthersThatItDoesNotKnow(t *testing.T) {
 	c := newCluster(t, 2, sumType)
 	h := c.host(1)
 	h.Health.peers.Count([]ident.NodeID{2}, nil, h.exec.Monotonic)

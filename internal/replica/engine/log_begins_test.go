@@ -55,7 +55,10 @@ func TestHazard79_ASnapshotMayComeBeforeTheLog(t *testing.T) {
 
 // The log of an unloaded member is deleted. A restart finds its term and its state in the snapshot.
 func TestHazard79_AnUnloadedMemberNeedsNoLog(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnUnloadedMemberNeedsNoLog)
+}
+
+func testAnUnloadedMemberNeedsNoLog(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	session := c.register(g1)

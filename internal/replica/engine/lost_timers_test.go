@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -20,13 +19,7 @@ import (
 func TestHazard481_TheNextLeaderReportsALossThatItCommits(t *testing.T) {
 	t.Parallel()
 	for _, cause := range []trouble.LossCause{trouble.LostToLimit, trouble.LostToRemoveAfter} {
-		t.Run(cause.String(), func(t *testing.T) {
-			start := time.Now().Add(time.Hour)
-			synctest.Test(t, func(t *testing.T) {
-				time.Sleep(time.Until(start)) // see memnet.PrepareBubble
-				loseTimersBetweenLeaders(t, cause)
-			})
-		})
+		runInBubble(t, cause.String(), func(t *testing.T) { loseTimersBetweenLeaders(t, cause) })
 	}
 }
 

@@ -16,7 +16,10 @@ import (
 
 // Hazard 213: a follower that lacks memory unloads a quiet member, although its leader has enough and stays awake. The next command loads it.
 func TestHazard213_AQuietFollowerIsUnloaded(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAQuietFollowerIsUnloaded)
+}
+
+func testAQuietFollowerIsUnloaded(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.stop(2)
 	c.stop(3)
@@ -32,8 +35,9 @@ func TestHazard213_AQuietFollowerIsUnloaded(t *testing.T) {
 }
 
 // Hazard 213: what counts is the decoded state, which may be much larger than its snapshot and its log.
-func TestHazard213_TheDecodedStateCounts(t *testing.T) {
-	t.Parallel()
+func TestHazard213_TheDecodedStateCounts(t *testing.T) { inBubble(t, testTheDecodedStateCounts) }
+
+func testTheDecodedStateCounts(t *testing.T) {
 	type seen struct{ IDs map[int64]bool }
 	typ := group.Define("seen", func() *seen { return &seen{map[int64]bool{}} })
 	fill := group.Command(typ, "fill", func(s *seen, n int64) (group.None, error) {
@@ -50,7 +54,10 @@ func TestHazard213_TheDecodedStateCounts(t *testing.T) {
 
 // Hazard 214: the catalog of very many groups may need more memory than all members may use. They still stay in memory between their calls.
 func TestHazard214_TheCatalogLeavesRoomForMembers(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTheCatalogLeavesRoomForMembers)
+}
+
+func testTheCatalogLeavesRoomForMembers(t *testing.T) {
 	c := newCluster(t, 1, blobType)
 	c.add(ident.Catalog, "blob", quick, 1)
 	c.add(g1, "blob", quick, 1)
@@ -62,8 +69,9 @@ func TestHazard214_TheCatalogLeavesRoomForMembers(t *testing.T) {
 }
 
 // Hazard 213: if the heap is near its limit, members get less memory, and at last none is loaded. That ends when the heap has shrunk.
-func TestHazard213_AFullHeapRefusesLoads(t *testing.T) {
-	t.Parallel()
+func TestHazard213_AFullHeapRefusesLoads(t *testing.T) { inBubble(t, testAFullHeapRefusesLoads) }
+
+func testAFullHeapRefusesLoads(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.stop(1)
 	c.memory = 8 * residency.MemberOverhead
@@ -91,7 +99,10 @@ func TestHazard213_AFullHeapRefusesLoads(t *testing.T) {
 
 // A backup can wait, so it loads no member while calls are refused for lack of memory.
 func TestABackupLoadsNothingWhileCallsAreRefused(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testABackupLoadsNothingWhileCallsAreRefused)
+}
+
+func testABackupLoadsNothingWhileCallsAreRefused(t *testing.T) {
 	o := newCrampedObject(t)
 	o.add(g1+1, "tally", quick, 1) // it stays in memory
 	o.commandAt(1, g1+1, behavingCommand("step"))
@@ -125,8 +136,9 @@ func TestABackupLoadsNothingWhileCallsAreRefused(t *testing.T) {
 }
 
 // While a leader reads a large state, its followers read theirs.
-func TestMembersLoadSideBySide(t *testing.T) {
-	t.Parallel()
+func TestMembersLoadSideBySide(t *testing.T) { inBubble(t, testMembersLoadSideBySide) }
+
+func testMembersLoadSideBySide(t *testing.T) {
 	type text struct{ Bytes []byte }
 	typ := group.Define("text", func() *text { return new(text) })
 	fill := group.Command(typ, "fill", func(s *text, n int) (group.None, error) { s.Bytes = make([]byte, n); return group.None{}, nil })
@@ -144,8 +156,8 @@ func TestMembersLoadSideBySide(t *testing.T) {
 	for id := range c.nodes {
 		before[id] = c.host(id).Reports.MemberCounts().Loads
 	}
-	stores[leader].reads.Lock()
-	defer stores[leader].reads.Unlock()
+	resume := stores[leader].pauseReads()
+	defer resume()
 	c.host(leader).Calls.Grant(g1, func(ReadGrant, error) {})
 	for id := range c.nodes {
 		c.eventually("the followers are loaded", func() bool { return id == leader || c.host(id).Reports.MemberCounts().Loads > before[id] })

@@ -10,6 +10,10 @@ import (
 )
 
 func TestOnlyAppendsOfAnEarlierTermAreObsolete(t *testing.T) {
+	inBubble(t, testOnlyAppendsOfAnEarlierTermAreObsolete)
+}
+
+func testOnlyAppendsOfAnEarlierTermAreObsolete(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	h := c.host(1)

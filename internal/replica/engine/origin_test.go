@@ -11,7 +11,10 @@ import (
 
 // Hazard 70: a member that is loaded without reading its record knows all of it, so that it can write it again.
 func TestHazard70_AMemberIsLoadedWithoutItsRecord(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAMemberIsLoadedWithoutItsRecord)
+}
+
+func testAMemberIsLoadedWithoutItsRecord(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.created = 1234
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
@@ -35,6 +38,10 @@ func TestHazard70_AMemberIsLoadedWithoutItsRecord(t *testing.T) {
 }
 
 func TestOnlyALongLogIsReplacedForLearners(t *testing.T) {
+	inBubble(t, testOnlyALongLogIsReplacedForLearners)
+}
+
+func testOnlyALongLogIsReplacedForLearners(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	prepareAfter := func(commands int) Status {
@@ -60,7 +67,10 @@ func TestOnlyALongLogIsReplacedForLearners(t *testing.T) {
 }
 
 func TestANewNodeDoesNotReplayALongLogOfTheCatalog(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testANewNodeDoesNotReplayALongLogOfTheCatalog)
+}
+
+func testANewNodeDoesNotReplayALongLogOfTheCatalog(t *testing.T) {
 	c, config := newCluster(t, 1, blobType), quick
 	config.SnapshotLeast = 1 << 20
 	c.add(ident.Catalog, "blob", config, 1)

@@ -161,7 +161,10 @@ func must[T any](t *testing.T) func(T, error) T {
 }
 
 func TestHazard58_TimersFireOnceInOrderAndNotEarly(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTimersFireOnceInOrderAndNotEarly)
+}
+
+func testTimersFireOnceInOrderAndNotEarly(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ)
 	c.add(1, "tower", quick, 1, 2, 3)
@@ -192,7 +195,10 @@ func TestHazard58_TimersFireOnceInOrderAndNotEarly(t *testing.T) {
 
 // Timers that are due while no node runs fire afterwards, also from a snapshot.
 func TestTimersSurviveARestartOfAllNodes(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTimersSurviveARestartOfAllNodes)
+}
+
+func testTimersSurviveARestartOfAllNodes(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ)
 	config := quick
@@ -213,7 +219,10 @@ func TestTimersSurviveARestartOfAllNodes(t *testing.T) {
 
 // A group that sleeps wakes up for its timer.
 func TestASleepingGroupWakesForItsTimer(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testASleepingGroupWakesForItsTimer)
+}
+
+func testASleepingGroupWakesForItsTimer(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ)
 	config := quick
@@ -257,8 +266,9 @@ func (c localCaller) Query(ctx context.Context, _ string, b []byte, _ ...group.C
 	return c.host(1).Calls.QueryLocal(ctx, 1, typedef.ReadQuery(b))
 }
 
-func TestAnEffectRunsUntilItSucceeds(t *testing.T) {
-	t.Parallel()
+func TestAnEffectRunsUntilItSucceeds(t *testing.T) { inBubble(t, testAnEffectRunsUntilItSucceeds) }
+
+func testAnEffectRunsUntilItSucceeds(t *testing.T) {
 	w := &world{fails: 2}
 	typ := newTower(w)
 	c := newCluster(t, 3, typ)
@@ -282,7 +292,10 @@ func TestAnEffectRunsUntilItSucceeds(t *testing.T) {
 
 // What the effects call may be down for hours, and a group can have 10 000 of them.
 func TestEffectsThatFailForOneReasonAreLoggedOnce(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testEffectsThatFailForOneReasonAreLoggedOnce)
+}
+
+func testEffectsThatFailForOneReasonAreLoggedOnce(t *testing.T) {
 	w := &world{fails: 5}
 	typ := newTower(w)
 	c := newCluster(t, 1, typ)
@@ -298,7 +311,10 @@ func TestEffectsThatFailForOneReasonAreLoggedOnce(t *testing.T) {
 
 // The next leader runs what the last one has not finished, under the same id.
 func TestHazard59_AnEffectSurvivesItsLeader(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnEffectSurvivesItsLeader)
+}
+
+func testAnEffectSurvivesItsLeader(t *testing.T) {
 	w := &world{block: make(chan struct{})}
 	typ := newTower(w)
 	c := newCluster(t, 3, typ)
@@ -322,7 +338,10 @@ func TestHazard59_AnEffectSurvivesItsLeader(t *testing.T) {
 
 // A member may be elected before it has applied what is committed. It does not repeat the effects that succeeded meanwhile.
 func TestHazard59_ANewLeaderRepeatsNoEffect(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testANewLeaderRepeatsNoEffect)
+}
+
+func testANewLeaderRepeatsNoEffect(t *testing.T) {
 	w := &world{block: make(chan struct{})}
 	typ := newTower(w)
 	c := newCluster(t, 3, typ)
@@ -359,7 +378,9 @@ func TestHazard59_ANewLeaderRepeatsNoEffect(t *testing.T) {
 }
 
 // The command that ends a group is its last one; repeated commands are answered still.
-func TestHazard60_AGroupEndsItself(t *testing.T) {
+func TestHazard60_AGroupEndsItself(t *testing.T) { inBubble(t, testAGroupEndsItself) }
+
+func testAGroupEndsItself(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ)
 	c.add(1, "tower", quick, 1, 2, 3)
@@ -405,6 +426,10 @@ func (c capturing) Query(_ context.Context, _ string, b []byte, _ ...group.CallO
 
 // Timers and effects go with a state that another group begins with. They wait until that group serves.
 func TestPendingTimersAndEffectsGoWithTheState(t *testing.T) {
+	inBubble(t, testPendingTimersAndEffectsGoWithTheState)
+}
+
+func testPendingTimersAndEffectsGoWithTheState(t *testing.T) {
 	w := &world{block: make(chan struct{})}
 	typ := newTower(w)
 	c := newCluster(t, 1, typ)
@@ -451,6 +476,10 @@ func TestPendingTimersAndEffectsGoWithTheState(t *testing.T) {
 
 // Effects that hang, as calls of a server that does not answer, hold up only effects of their type.
 func TestEffectsThatHangHoldUpOnlyTheirType(t *testing.T) {
+	inBubble(t, testEffectsThatHangHoldUpOnlyTheirType)
+}
+
+func testEffectsThatHangHoldUpOnlyTheirType(t *testing.T) {
 	w := &world{}
 	typ := newTower(w)
 	stuck := group.Define("stuck", func() *bell { return &bell{} })
@@ -477,6 +506,10 @@ func TestEffectsThatHangHoldUpOnlyTheirType(t *testing.T) {
 
 // Operators hear of an effect that never succeeds, also if its group has ended and nobody can look at it.
 func TestEffectsThatKeepFailingAreReported(t *testing.T) {
+	inBubble(t, testEffectsThatKeepFailingAreReported)
+}
+
+func testEffectsThatKeepFailingAreReported(t *testing.T) {
 	typ := newTower(&world{fails: 1 << 30})
 	c := newCluster(t, 1, typ)
 	c.add(1, "tower", quick, 1)

@@ -8,7 +8,9 @@ import (
 )
 
 // A query gets the Meta of the last entry in the state that it sees, also between the commands of one entry.
-func TestQueriesKnowTheLastEntry(t *testing.T) {
+func TestQueriesKnowTheLastEntry(t *testing.T) { inBubble(t, testQueriesKnowTheLastEntry) }
+
+func testQueriesKnowTheLastEntry(t *testing.T) {
 	type page struct{}
 	type position struct {
 		Index uint64

@@ -83,16 +83,16 @@ func TestHazard190_QuietFollowersNoticeALostLeader(t *testing.T) {
 			}
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c, leader := quietGroup(t, neverDue)
 			c.distrusts(leader, func() { cause(c, leader) })
 		})
 	}
 }
 
-func TestAQuietGroupFallsAsleep(t *testing.T) {
-	t.Parallel()
+func TestAQuietGroupFallsAsleep(t *testing.T) { inBubble(t, testAQuietGroupFallsAsleep) }
+
+func testAQuietGroupFallsAsleep(t *testing.T) {
 	c, _ := quietGroup(t, group.Config{SleepAfter: 2 * time.Second})
 	for id := range c.nodes {
 		c.eventually("each member sleeps", func() bool { return c.paceOf(id, g1) == liveness.Asleep })
@@ -101,7 +101,10 @@ func TestAQuietGroupFallsAsleep(t *testing.T) {
 
 // While a disk is nearly full, the node looks at the log of its members with each heartbeat. That is no use of them: they must sleep and be unloaded, which frees their logs.
 func TestHazard97_UpkeepKeepsNoQuietMemberAwake(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testUpkeepKeepsNoQuietMemberAwake)
+}
+
+func testUpkeepKeepsNoQuietMemberAwake(t *testing.T) {
 	c, _ := quietGroup(t, group.Config{SleepAfter: time.Second})
 	c.eventually("all members sleep", func() bool {
 		all := true
@@ -113,8 +116,9 @@ func TestHazard97_UpkeepKeepsNoQuietMemberAwake(t *testing.T) {
 	})
 }
 
-func TestSomeGroupsAreNeverQuiet(t *testing.T) {
-	t.Parallel()
+func TestSomeGroupsAreNeverQuiet(t *testing.T) { inBubble(t, testSomeGroupsAreNeverQuiet) }
+
+func testSomeGroupsAreNeverQuiet(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	for i, config := range []group.Config{{SleepAfter: -1}, {SleepAfter: time.Hour, ElectionTimeout: 900 * time.Millisecond}, {SleepAfter: -1, LeaseDrift: 100 * time.Millisecond}, neverDue} {
 		c.add(ident.GroupID(i+1), "sum", config, 1)

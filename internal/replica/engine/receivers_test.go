@@ -30,6 +30,10 @@ func (r hangingReceiver) SendSnapshot(ctx context.Context, to ident.NodeID, _ []
 
 // A receiver that hangs uses only one of the node's permits, however many snapshots wait for it.
 func TestReceiverThatHangsLeavesPermitsToOthers(t *testing.T) {
+	inBubble(t, testReceiverThatHangsLeavesPermitsToOthers)
+}
+
+func testReceiverThatHangsLeavesPermitsToOthers(t *testing.T) {
 	kept := store.OpenMemory("n")
 	log, err := wal.Open("wal", wal.Options{FS: crashfs.New(), SegmentBytes: 1 << 20, Checkpoints: kept})
 	if err != nil {

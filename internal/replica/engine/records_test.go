@@ -114,16 +114,6 @@ func (o *sleepyObject) awaitWork(want residency.Work, nodes ...ident.NodeID) {
 	}
 }
 
-// inBubble runs a test in virtual time, so that no record is loaded only because the machine is slow.
-func inBubble(t *testing.T, test func(*testing.T)) {
-	t.Parallel()
-	start := time.Now().Add(time.Hour)
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(start)) // see memnet.PrepareBubble
-		test(t)
-	})
-}
-
 // withoutLoads fails if some nodes load a member during f.
 func (o *sleepyObject) withoutLoads(f func(), nodes ...ident.NodeID) {
 	o.t.Helper()
@@ -178,7 +168,10 @@ func takeCommandsAndQueries(t *testing.T) {
 }
 
 func TestHazard293_TailsSurviveTheLeaderAndARestart(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testTailsSurviveTheLeaderAndARestart)
+}
+
+func testTailsSurviveTheLeaderAndARestart(t *testing.T) {
 	o := newSleepyObject(t)
 	o.growTails("step")
 	for id := range ident.NodeID(3) {
@@ -300,7 +293,10 @@ func TestARecordGivesItsStateWithoutALoad(t *testing.T) {
 }
 
 func TestHazard293_AFollowerAsksForACommitThatItMissed(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAFollowerAsksForACommitThatItMissed)
+}
+
+func testAFollowerAsksForACommitThatItMissed(t *testing.T) {
 	o := newSleepyObject(t)
 	o.growTails("step")
 	o.loses.Store(new(func(m *consensus.Message) bool { return m.Kind == consensus.MsgHeartbeat && m.Context == 0 }))
@@ -323,7 +319,10 @@ func (o *sleepyObject) growLeadersTail() {
 }
 
 func TestHazard293_ALeaderWithoutMemoryLeavesWithATail(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderWithoutMemoryLeavesWithATail)
+}
+
+func testALeaderWithoutMemoryLeavesWithATail(t *testing.T) {
 	o := newCrampedObject(t)
 	o.growLeadersTail()
 	for id := range ident.NodeID(3) {
@@ -376,13 +375,7 @@ func TestAStartLeavesAnObjectOnDiskThatSleptInMemory(t *testing.T) {
 func TestHazard293_AFollowerCampaignsIfTheLeaderDiedBeforeTheNewsOfACommit(t *testing.T) {
 	t.Parallel()
 	for name, deaf := range map[string]consensus.MemberID{"both have the entry": 0, "only node 3 has it": 2} {
-		t.Run(name, func(t *testing.T) {
-			start := time.Now().Add(time.Hour)
-			synctest.Test(t, func(t *testing.T) {
-				time.Sleep(time.Until(start)) // see memnet.PrepareBubble
-				loseLeaderBeforeCommit(t, deaf)
-			})
-		})
+		runInBubble(t, name, func(t *testing.T) { loseLeaderBeforeCommit(t, deaf) })
 	}
 }
 
@@ -413,7 +406,10 @@ func loseLeaderBeforeCommit(t *testing.T, deaf consensus.MemberID) {
 }
 
 func TestHazard293_AStartNoticesATailThatDoesNotContinueTheSnapshot(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAStartNoticesATailThatDoesNotContinueTheSnapshot)
+}
+
+func testAStartNoticesATailThatDoesNotContinueTheSnapshot(t *testing.T) {
 	o := newSleepyObject(t)
 	info, _ := o.host(2).Directory.Info(g1)
 	key := store.Key{Group: g1, Member: info.Member}

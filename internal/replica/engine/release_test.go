@@ -11,7 +11,10 @@ import (
 )
 
 func TestALargeDecisionPassesAFullDisk(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALargeDecisionPassesAFullDisk)
+}
+
+func testALargeDecisionPassesAFullDisk(t *testing.T) {
 	const g2 = g1 + 1
 	d := group.DefineObject("cell", func() *int { return new(int) })
 	group.Command0(d, "add", func(n *int) (int, error) { *n++; return *n, nil })

@@ -67,8 +67,7 @@ func (c *cluster) fillDisks(nodes ...ident.NodeID) {
 func TestACommandThatFreesSpacePassesFullDisks(t *testing.T) {
 	t.Parallel()
 	for name, full := range map[string][]ident.NodeID{"all": {1, 2, 3}, "a majority": {2, 3}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, attic{})
 			c.add(g1, "attic", quick, 1, 2, 3)
 			c.fillDisks(full...)
@@ -87,7 +86,10 @@ func TestACommandThatFreesSpacePassesFullDisks(t *testing.T) {
 
 // A lock that stayed until the disks have room would hold up the commands that free it.
 func TestARequestThatEndsALockPassesFullDisks(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testARequestThatEndsALockPassesFullDisks)
+}
+
+func testARequestThatEndsALockPassesFullDisks(t *testing.T) {
 	c := newCluster(t, 3, attic{})
 	c.add(g1, "attic", quick, 1, 2, 3)
 	resolve := Proposal{Request: true, Body: new(protocol.Resolve{Transaction: protocol.ID{1}}.Request()).Encode()}
@@ -106,7 +108,10 @@ func TestARequestThatEndsALockPassesFullDisks(t *testing.T) {
 }
 
 func TestHazard135_CommandsThatFreeSpaceLeaveTheRestOfTheReserve(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testCommandsThatFreeSpaceLeaveTheRestOfTheReserve)
+}
+
+func testCommandsThatFreeSpaceLeaveTheRestOfTheReserve(t *testing.T) {
 	c := newCluster(t, 1, greedy{})
 	c.add(g1, "greedy", quick, 1)
 	c.fillDisks(1)
@@ -150,7 +155,10 @@ func (greedy) FreesSpace([]byte) bool    { return true }
 
 // After a restart the query needs an election, whose entry no snapshot has.
 func TestMembersAreUnloadedOnFullDisks(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testMembersAreUnloadedOnFullDisks)
+}
+
+func testMembersAreUnloadedOnFullDisks(t *testing.T) {
 	const g = 2
 	c := newCluster(t, 3, attic{}, sumType)
 	c.add(g1, "attic", quick, 1, 2, 3)
@@ -186,7 +194,10 @@ func TestMembersAreUnloadedOnFullDisks(t *testing.T) {
 }
 
 func TestAFullDiskLoadsNoMemberForAnElectionWithoutMemory(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAFullDiskLoadsNoMemberForAnElectionWithoutMemory)
+}
+
+func testAFullDiskLoadsNoMemberForAnElectionWithoutMemory(t *testing.T) {
 	const g = 2
 	c := newCluster(t, 1, attic{}, sumType)
 	c.add(g1, "attic", quick, 1)

@@ -14,7 +14,10 @@ func (c *cluster) rulesOf(g ident.GroupID) uint8 {
 // A group whose own nodes are all upgraded follows the older rules until the other nodes of the fleet are upgraded too: its members
 // may have to go there, and its nodes may have to go back to the older program.
 func TestHazard67_GroupsWaitForTheLastNode(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testGroupsWaitForTheLastNode)
+}
+
+func testGroupsWaitForTheLastNode(t *testing.T) {
 	c := newCluster(t, 4, sumType)
 	c.stop(4)
 	c.rules = map[ident.NodeID]uint8{4: feature.First}
@@ -50,7 +53,10 @@ func TestHazard67_GroupsWaitForTheLastNode(t *testing.T) {
 // A catalog that is recovered during an upgrade has one member at first, which may be on an upgraded node. The other nodes must be able
 // to follow it.
 func TestHazard67_ARecoveredCatalogWaitsForTheLastNode(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testARecoveredCatalogWaitsForTheLastNode)
+}
+
+func testARecoveredCatalogWaitsForTheLastNode(t *testing.T) {
 	recovered := ident.Catalog.NextCatalog(0)
 	c := newCluster(t, 3, sumType)
 	c.stop(3)

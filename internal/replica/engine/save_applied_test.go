@@ -26,7 +26,10 @@ func (c *cluster) stopSaving(id ident.NodeID, limit time.Duration) uint64 {
 }
 
 func TestHazard172_AFollowerSavesWhatItHasOnlyStored(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAFollowerSavesWhatItHasOnlyStored)
+}
+
+func testAFollowerSavesWhatItHasOnlyStored(t *testing.T) {
 	c := newCluster(t, 2, sumType)
 	c.add(g1, "sum", group.Config{HeartbeatInterval: 20 * time.Second, ElectionTimeout: time.Minute, SleepAfter: -1}, 1, 2)
 	c.command(g1, Proposal{Body: number(1)})
@@ -44,7 +47,10 @@ func TestHazard172_AFollowerSavesWhatItHasOnlyStored(t *testing.T) {
 }
 
 func TestHazard172_AnUnloadedMemberSavesTheLogBehindItsSnapshot(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnUnloadedMemberSavesTheLogBehindItsSnapshot)
+}
+
+func testAnUnloadedMemberSavesTheLogBehindItsSnapshot(t *testing.T) {
 	c := newCluster(t, 1, group.RawType("great", func() group.Machine { return new(great) }))
 	c.add(g1, "great", drowsy(), 1)
 	c.awaitUnloaded(g1, 1)
@@ -65,7 +71,10 @@ func TestHazard172_AnUnloadedMemberSavesTheLogBehindItsSnapshot(t *testing.T) {
 
 // A snapshot of a build that lacks a field would drop it. Without a command, there is no reason for that.
 func TestCloseTakesNoSnapshotWithoutACommand(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testCloseTakesNoSnapshotWithoutACommand)
+}
+
+func testCloseTakesNoSnapshotWithoutACommand(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
@@ -91,7 +100,10 @@ func (g *gated) Apply(m group.Meta, b []byte) ([]byte, error) {
 }
 
 func TestCloseSavesTheOthersWhileACommandHangs(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testCloseSavesTheOthersWhileACommandHangs)
+}
+
+func testCloseSavesTheOthersWhileACommandHangs(t *testing.T) {
 	entered, gate := new(atomic.Bool), make(chan struct{})
 	c := newCluster(t, 1, sumType, group.RawType("gated", func() group.Machine { return &gated{entered: entered, gate: gate} }))
 	c.add(g1, "sum", quick, 1)
@@ -111,7 +123,10 @@ func TestCloseSavesTheOthersWhileACommandHangs(t *testing.T) {
 }
 
 func TestCloseTakesNoSnapshotOnAFullDisk(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testCloseTakesNoSnapshotOnAFullDisk)
+}
+
+func testCloseTakesNoSnapshotOnAFullDisk(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", group.Config{SnapshotLeast: 1 << 30, SnapshotMost: 1 << 30}, 1)
 	c.command(g1, Proposal{Body: number(1)})

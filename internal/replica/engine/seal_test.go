@@ -12,6 +12,10 @@ import (
 // Seal and Unseal may come late and in any order. The group must be open if its last removal was canceled, and closed
 // as long as a removal relies on it.
 func TestASealEndsWithItsRemovalAndWithNoEarlierOne(t *testing.T) {
+	inBubble(t, testASealEndsWithItsRemovalAndWithNoEarlierOne)
+}
+
+func testASealEndsWithItsRemovalAndWithNoEarlierOne(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	h := c.host(c.leader(g1))
@@ -51,6 +55,10 @@ func TestASealEndsWithItsRemovalAndWithNoEarlierOne(t *testing.T) {
 
 // A group that is replaced loses its members while commands are still on their way to it. They must be free to go to the next group.
 func TestACommandForASealedGroupHasAKnownOutcomeWhenItsLeaderStops(t *testing.T) {
+	inBubble(t, testACommandForASealedGroupHasAKnownOutcomeWhenItsLeaderStops)
+}
+
+func testACommandForASealedGroupHasAKnownOutcomeWhenItsLeaderStops(t *testing.T) {
 	for _, first := range []protocol.ItemKind{protocol.ItemSeal, protocol.ItemUnseal} {
 		c := newCluster(t, 3, sumType)
 		c.add(g1, "sum", quick, 1, 2, 3)

@@ -10,7 +10,9 @@ import (
 )
 
 // While very many groups are awake, new ones that are idle do not stay awake for SleepAfter.
-func TestManyNewGroupsSleepEarly(t *testing.T) {
+func TestManyNewGroupsSleepEarly(t *testing.T) { inBubble(t, testManyNewGroupsSleepEarly) }
+
+func testManyNewGroupsSleepEarly(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	h := c.host(1)
 	few := liveness.ManyAwake * len(h.loops)

@@ -9,8 +9,9 @@ import (
 )
 
 // A node of release 3 is never slow, and gets no leaderships from a slow node. It does from one whose disk is full.
-func TestWhoSucceedsASlowNode(t *testing.T) {
-	t.Parallel()
+func TestWhoSucceedsASlowNode(t *testing.T) { inBubble(t, testWhoSucceedsASlowNode) }
+
+func testWhoSucceedsASlowNode(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	h := c.host(1)
 	h.Health.peers.Count([]ident.NodeID{2, 3, 4, 5}, nil, h.exec.Monotonic)

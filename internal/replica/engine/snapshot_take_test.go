@@ -47,6 +47,10 @@ func (s *slow) SnapshotInPlace() (func(io.Writer) error, bool, error) {
 
 // As many groups write a long snapshot as there are apply workers. Only their own commands wait. Other groups continue.
 func TestLongSnapshotsHoldUpNoOtherGroup(t *testing.T) {
+	inBubble(t, testLongSnapshotsHoldUpNoOtherGroup)
+}
+
+func testLongSnapshotsHoldUpNoOtherGroup(t *testing.T) {
 	groups := runtime.GOMAXPROCS(0)
 	began, goOn := make(chan struct{}, 100), make(chan struct{})
 	c := newCluster(t, 1, sumType, group.RawType("slow", func() group.Machine { return &slow{t: t, began: began, goOn: goOn} }))
@@ -82,6 +86,10 @@ func TestLongSnapshotsHoldUpNoOtherGroup(t *testing.T) {
 }
 
 func TestTheSizeIncludesTheLogUntilItsSnapshotIsDurable(t *testing.T) {
+	inBubble(t, testTheSizeIncludesTheLogUntilItsSnapshotIsDurable)
+}
+
+func testTheSizeIncludesTheLogUntilItsSnapshotIsDurable(t *testing.T) {
 	began, goOn := make(chan struct{}, 100), make(chan struct{})
 	c := newCluster(t, 1, group.RawType("slow", func() group.Machine { return &slow{t: t, began: began, goOn: goOn} }))
 	release := sync.OnceFunc(func() { close(goOn) })

@@ -11,6 +11,10 @@ import (
 // Hazard 53: a node may send messages only for its own members. It must not lead, vote or acknowledge in the name of a
 // member on another node.
 func TestHazard53_ANodeSpeaksForItsOwnMembersOnly(t *testing.T) {
+	inBubble(t, testANodeSpeaksForItsOwnMembersOnly)
+}
+
+func testANodeSpeaksForItsOwnMembersOnly(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	h := c.host(1)

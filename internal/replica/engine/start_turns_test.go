@@ -36,8 +36,8 @@ func TestHazard215_ACallNeedNotWaitForTheTurnOfItsMember(t *testing.T) {
 	integration.Only(t)
 	leased := quick
 	leased.LeaseDrift = 50 * time.Millisecond
-	t.Run("without a lease", func(t *testing.T) { callBeforeTheTurn(t, quick) })
-	t.Run("with a lease", func(t *testing.T) { callBeforeTheTurn(t, leased) })
+	runInBubble(t, "without a lease", func(t *testing.T) { callBeforeTheTurn(t, quick) })
+	runInBubble(t, "with a lease", func(t *testing.T) { callBeforeTheTurn(t, leased) })
 }
 
 func callBeforeTheTurn(t *testing.T, config group.Config) {
@@ -61,7 +61,10 @@ func callBeforeTheTurn(t *testing.T, config group.Config) {
 }
 
 func TestHazard215_MembersElectALeaderWhenTheirTurnComes(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testMembersElectALeaderWhenTheirTurnComes)
+}
+
+func testMembersElectALeaderWhenTheirTurnComes(t *testing.T) {
 	c := restartedInTurns(t, 100*time.Millisecond, quick)
 	if c.leader(11); c.query(11) != 5 {
 		t.Errorf("the sum is %d, want 5", c.query(11))

@@ -28,7 +28,10 @@ func (s *uncopiedSum) SnapshotInPlace() (func(io.Writer) error, bool, error) {
 }
 
 func TestHazard63_AStateIsReadWithoutFreeSpace(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAStateIsReadWithoutFreeSpace)
+}
+
+func testAStateIsReadWithoutFreeSpace(t *testing.T) {
 	c := newCluster(t, 1, sumType, group.RawType("uncopied", func() group.Machine { return new(uncopiedSum) }))
 	c.stop(1)
 	c.nodes[1].store = storeWithoutRoom{c.nodes[1].store}
@@ -58,8 +61,9 @@ func TestHazard63_AStateIsReadWithoutFreeSpace(t *testing.T) {
 }
 
 // A member that has started again without the others does not know what is committed. Its log has it all the same.
-func TestAStateIsReadFromTheLog(t *testing.T) {
-	t.Parallel()
+func TestAStateIsReadFromTheLog(t *testing.T) { inBubble(t, testAStateIsReadFromTheLog) }
+
+func testAStateIsReadFromTheLog(t *testing.T) {
 	c := newCluster(t, 2, sumType)
 	c.add(g1, "sum", quick, 1, 2)
 	c.command(g1, Proposal{Body: number(42)})

@@ -44,7 +44,10 @@ func (c *cluster) unseal(g ident.GroupID) {
 
 // The state of one group becomes the first state of another, which serves only when it is opened.
 func TestAStateBecomesTheFirstOfAnotherGroup(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAStateBecomesTheFirstOfAnotherGroup)
+}
+
+func testAStateBecomesTheFirstOfAnotherGroup(t *testing.T) {
 	const g2 = g1 + 1
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)
@@ -86,6 +89,10 @@ func TestAStateBecomesTheFirstOfAnotherGroup(t *testing.T) {
 
 // A node may send the state before the member has started. It can be read only once, so it is not touched until then.
 func TestAMemberThatHasNotStartedReadsNoState(t *testing.T) {
+	inBubble(t, testAMemberThatHasNotStartedReadsNoState)
+}
+
+func testAMemberThatHasNotStartedReadsNoState(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.addLoaded(g1, 1)
 	m := c.host(1).member(g1)
@@ -102,6 +109,10 @@ func TestAMemberThatHasNotStartedReadsNoState(t *testing.T) {
 
 // Members without the first state must never lead, even if they are a majority: they would begin with an empty one.
 func TestHazard61_OnlyMembersWithTheFirstStateLead(t *testing.T) {
+	inBubble(t, testOnlyMembersWithTheFirstStateLead)
+}
+
+func testOnlyMembersWithTheFirstStateLead(t *testing.T) {
 	integration.Only(t)
 	c := newCluster(t, 3, sumType)
 	c.addLoaded(g1, 1, 2, 3)
@@ -132,6 +143,10 @@ func TestHazard61_OnlyMembersWithTheFirstStateLead(t *testing.T) {
 
 // If the stream ends early or is no state, the member still waits for one.
 func TestAStateThatBreaksOffIsNotLoaded(t *testing.T) {
+	inBubble(t, testAStateThatBreaksOffIsNotLoaded)
+}
+
+func testAStateThatBreaksOffIsNotLoaded(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.addLoaded(g1, 1)
 	whole := rsm.NewStream(bytes.NewReader(number(42)))
@@ -156,7 +171,10 @@ func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
 // The others miss the first request for votes if they start later.
 func TestALoadedGroupDoesNotWaitForALongElectionTimeout(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALoadedGroupDoesNotWaitForALongElectionTimeout)
+}
+
+func testALoadedGroupDoesNotWaitForALongElectionTimeout(t *testing.T) {
 	c := newCluster(t, 2, sumType)
 	spec := Spec{Group: g1, Member: 1, Name: "loaded", Type: "sum", Config: rsm.EncodeConfig(group.Config{ElectionTimeout: time.Minute}), Loaded: true,
 		InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}}}

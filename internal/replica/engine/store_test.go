@@ -52,6 +52,10 @@ var largeCommand = Proposal{Body: make([]byte, 64<<10)}
 
 // If the disk is full, a received snapshot waits for space. The member continues.
 func TestSnapshotIsInstalledOnceThereIsSpace(t *testing.T) {
+	inBubble(t, testSnapshotIsInstalledOnceThereIsSpace)
+}
+
+func testSnapshotIsInstalledOnceThereIsSpace(t *testing.T) {
 	integration.Only(t)
 	c, s := troubledCluster(t)
 	c.command(g1, largeCommand)
@@ -67,8 +71,9 @@ func TestSnapshotIsInstalledOnceThereIsSpace(t *testing.T) {
 }
 
 // A node whose store has failed cannot shrink its log any more. So it stops, and other nodes lead.
-func TestFailedStoreEndsItsNode(t *testing.T) {
-	t.Parallel()
+func TestFailedStoreEndsItsNode(t *testing.T) { inBubble(t, testFailedStoreEndsItsNode) }
+
+func testFailedStoreEndsItsNode(t *testing.T) {
 	c, s := troubledCluster(t)
 	c.eventually("the node leads", func() bool {
 		done := make(chan error, 1)
@@ -87,7 +92,10 @@ func TestFailedStoreEndsItsNode(t *testing.T) {
 
 // A log can fail in the background, while it prepares a segment. The node must not wait for its next write to notice that.
 func TestAnIdleNodeNoticesThatItsLogHasFailed(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnIdleNodeNoticesThatItsLogHasFailed)
+}
+
+func testAnIdleNodeNoticesThatItsLogHasFailed(t *testing.T) {
 	c := newCluster(t, 0, sumType)
 	n := &testNode{c: c, id: 1, fs: crashfs.New(), store: store.OpenMemory("1")}
 	started := make(chan struct{})

@@ -79,6 +79,10 @@ func (c *cluster) awaitStuck(calls int) (stuck []watchdog.Report) {
 }
 
 func TestHazard180_ManyCommandsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
+	inBubble(t, testManyCommandsThatHangHoldUpTheirGroupsOnly)
+}
+
+func testManyCommandsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 	integration.Only(t)
 	const groups = 100
 	c, _, free := newBuggyHost(t)
@@ -120,6 +124,7 @@ func TestHazard180_ManyCommandsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 	})
 }
 
+// This test runs in real time, since a command waits for the mutex that the queries hold.
 func TestQueriesThatHangAreLimited(t *testing.T) {
 	c, b, free := newBuggyHost(t)
 	h := c.host(1)
@@ -148,6 +153,10 @@ func TestQueriesThatHangAreLimited(t *testing.T) {
 }
 
 func TestAQueryThatPanicsGetsThatAsItsAnswer(t *testing.T) {
+	inBubble(t, testAQueryThatPanicsGetsThatAsItsAnswer)
+}
+
+func testAQueryThatPanicsGetsThatAsItsAnswer(t *testing.T) {
 	c, _, _ := newBuggyHost(t)
 	c.add(g1, "buggy", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
@@ -159,6 +168,10 @@ func TestAQueryThatPanicsGetsThatAsItsAnswer(t *testing.T) {
 
 // Another build hangs at commands that the last one applied. The groups are unloaded with a short log, so that each load applies them again.
 func TestLoadsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
+	inBubble(t, testLoadsThatHangHoldUpTheirGroupsOnly)
+}
+
+func testLoadsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 	integration.Only(t)
 	const groups = 2 * parallelLoads
 	c, b, _ := newBuggyHost(t)
@@ -210,7 +223,10 @@ func (c *cluster) haltAt(g ident.GroupID) watchdog.Position {
 }
 
 func TestHazard181_AnExportNamesEachCommandThatMustBeSkipped(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnExportNamesEachCommandThatMustBeSkipped)
+}
+
+func testAnExportNamesEachCommandThatMustBeSkipped(t *testing.T) {
 	c, _, free := newBuggyHost(t)
 	h := c.host(1)
 	c.add(g1, "buggy", quick, 1)

@@ -13,6 +13,10 @@ import (
 )
 
 func TestHazard292_ReadsReachTheFollowersThatNeedThem(t *testing.T) {
+	inBubble(t, testReadsReachTheFollowersThatNeedThem)
+}
+
+func testReadsReachTheFollowersThatNeedThem(t *testing.T) {
 	c, leader := quietGroup(t, neverDue)
 	calls := c.host(leader).Calls
 	var mu sync.Mutex

@@ -8,7 +8,10 @@ import (
 )
 
 func TestAGrantCountsTheWaitForABusyEventLoop(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAGrantCountsTheWaitForABusyEventLoop)
+}
+
+func testAGrantCountsTheWaitForABusyEventLoop(t *testing.T) {
 	const busy = 20 * time.Millisecond
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", group.Config{}, 1)

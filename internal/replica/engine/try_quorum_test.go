@@ -9,7 +9,10 @@ import (
 
 // No commit follows these trials, so they must not come from a leader that may have been replaced.
 func TestALeaderWithoutAQuorumChecksNoFunction(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testALeaderWithoutAQuorumChecksNoFunction)
+}
+
+func testALeaderWithoutAQuorumChecksNoFunction(t *testing.T) {
 	d := group.DefineObject("tally", func() *int { return new(int) })
 	group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
 	c := newCluster(t, 3, d)

@@ -19,21 +19,31 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-// faulty is a store whose snapshots cannot be read while unreadable is set, wait for reads, and are not committed before goOn is closed.
+// faulty is a store whose snapshots cannot be read while unreadable is set, and are not committed before goOn is
+// closed.
 type faulty struct {
 	store.Store
 	unreadable atomic.Pointer[error]
-	reads      sync.RWMutex
-	asked      atomic.Int64 // how many snapshots were to be read
-	read       atomic.Int64 // and how many were
+	resumed    atomic.Pointer[chan struct{}] // see pauseReads
+	asked      atomic.Int64                  // how many snapshots were to be read
+	read       atomic.Int64                  // and how many were
 	goOn       chan struct{}
 	open       atomic.Int64 // snapshots that are being written
 }
 
+// pauseReads makes reads of snapshots wait until resume is called. They wait for a channel, since a mutex would stop
+// the virtual clock.
+func (f *faulty) pauseReads() (resume func()) {
+	resumed := make(chan struct{})
+	f.resumed.Store(&resumed)
+	return sync.OnceFunc(func() { close(resumed) })
+}
+
 func (f *faulty) OpenSnapshot(k store.Key) (store.Snapshot, io.ReadCloser, error) {
 	f.asked.Add(1)
-	f.reads.RLock()
-	defer f.reads.RUnlock()
+	if resumed := f.resumed.Load(); resumed != nil {
+		<-*resumed
+	}
 	f.read.Add(1)
 	if err := f.unreadable.Load(); err != nil {
 		return store.Snapshot{}, nil, fmt.Errorf("store: open the snapshot of %s: %w", k, *err)
@@ -75,8 +85,7 @@ func withFaults(c *cluster) map[ident.NodeID]*faulty {
 func TestHazard71_AGroupWhoseLeaderCannotBeLoadedElectsAnother(t *testing.T) {
 	for _, failure := range []error{store.ErrCorrupt, syscall.EMFILE} {
 		for _, cut := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%v, cut off: %v", failure, cut), func(t *testing.T) {
-				t.Parallel()
+			runInBubble(t, fmt.Sprintf("%v, cut off: %v", failure, cut), func(t *testing.T) {
 				c := newCluster(t, 3, sumType)
 				stores := withFaults(c)
 				for _, s := range stores {
@@ -109,7 +118,10 @@ func TestHazard71_AGroupWhoseLeaderCannotBeLoadedElectsAnother(t *testing.T) {
 
 // Hazard 71: a leader can also fail while its group sleeps in memory. The first calls wake the others.
 func TestHazard71_AGroupWhoseLeaderFailsInItsSleepElectsAnother(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAGroupWhoseLeaderFailsInItsSleepElectsAnother)
+}
+
+func testAGroupWhoseLeaderFailsInItsSleepElectsAnother(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := drowsy()
 	config.UnloadAfter = -1
@@ -149,6 +161,10 @@ func (s *inPlace) SnapshotInPlace() (func(io.Writer) error, bool, error) {
 
 // A thousand members fall asleep together. That delays no timer, and opens no file for each of them.
 func TestManyMembersAreUnloadedTogether(t *testing.T) {
+	inBubble(t, testManyMembersAreUnloadedTogether)
+}
+
+func testManyMembersAreUnloadedTogether(t *testing.T) {
 	integration.Only(t)
 	typ := newTower(&world{})
 	c := newCluster(t, 1, typ, group.RawType("sum", func() group.Machine { return new(inPlace) }))
@@ -184,6 +200,10 @@ func TestManyMembersAreUnloadedTogether(t *testing.T) {
 
 // A member is unloaded after somebody has asked its event loop for the status.
 func TestStatusOfAMemberThatIsBeingUnloaded(t *testing.T) {
+	inBubble(t, testStatusOfAMemberThatIsBeingUnloaded)
+}
+
+func testStatusOfAMemberThatIsBeingUnloaded(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	config := quick
 	config.SleepAfter = 50 * time.Millisecond
@@ -228,6 +248,10 @@ func TestStatusOfAMemberThatIsBeingUnloaded(t *testing.T) {
 
 // While the disk hangs, commands for members that must be loaded do not fill the memory. But many small ones can wait.
 func TestCallsThatWaitForALoadAreBounded(t *testing.T) {
+	inBubble(t, testCallsThatWaitForALoadAreBounded)
+}
+
+func testCallsThatWaitForALoadAreBounded(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	s := withFaults(c)[1]
 	close(s.goOn)
@@ -249,7 +273,7 @@ func TestCallsThatWaitForALoadAreBounded(t *testing.T) {
 		}
 		return int(all.Load())
 	}
-	s.reads.Lock()
+	resume := s.pauseReads()
 	if n := refused(10_000, number(1)); n > 0 {
 		t.Errorf("%d small commands were refused", n)
 	}
@@ -257,7 +281,7 @@ func TestCallsThatWaitForALoadAreBounded(t *testing.T) {
 	if n := refused(100, tooLarge); n < 100-maxQueuedBytes>>20 {
 		t.Errorf("only %d of 100 MiB were refused", n)
 	}
-	s.reads.Unlock()
+	resume()
 	calls.Wait()
 	if n := c.query(g1); n != 10_005 {
 		t.Errorf("the state is %d", n)
@@ -270,7 +294,9 @@ func TestCallsThatWaitForALoadAreBounded(t *testing.T) {
 }
 
 // Members that were asked for are not loaded when the host closes: there may be very many.
-func TestCloseLoadsNoMembers(t *testing.T) {
+func TestCloseLoadsNoMembers(t *testing.T) { inBubble(t, testCloseLoadsNoMembers) }
+
+func testCloseLoadsNoMembers(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	s := withFaults(c)[1]
 	close(s.goOn)

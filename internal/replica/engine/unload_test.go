@@ -52,7 +52,9 @@ func (c *cluster) awaitUnloaded(g ident.GroupID, on ...ident.NodeID) {
 }
 
 // Hazard 70: a group whose members were all unloaded continues with the same leader in the same term, and with the sessions that it had.
-func TestHazard70_AnUnloadedGroupGoesOn(t *testing.T) {
+func TestHazard70_AnUnloadedGroupGoesOn(t *testing.T) { inBubble(t, testAnUnloadedGroupGoesOn) }
+
+func testAnUnloadedGroupGoesOn(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	first := Proposal{ID: group.CommandID{Session: c.register(g1), Sequence: command(1, 0)}, Body: number(5)}
@@ -95,6 +97,10 @@ func (s *large) Snapshot() (func(io.Writer) error, error) {
 // Hazard 70: a member with a large state is unloaded with a short log behind its snapshot. That log is applied again before anybody sees
 // the state, and a restart still leaves the member on disk.
 func TestHazard70_AShortLogNeedsNoSnapshot(t *testing.T) {
+	inBubble(t, testAShortLogNeedsNoSnapshot)
+}
+
+func testAShortLogNeedsNoSnapshot(t *testing.T) {
 	c := newCluster(t, 3, group.RawType("large", func() group.Machine { return new(large) }))
 	config := drowsy()
 	config.SnapshotLeast = 4000
@@ -155,6 +161,10 @@ func (c *counting) PutMember(k store.Key, record []byte) error {
 
 // A member whose record says that it has nothing to do is unloaded again after a query without a write.
 func TestAQueryOfAnUnloadedMemberWritesNothing(t *testing.T) {
+	inBubble(t, testAQueryOfAnUnloadedMemberWritesNothing)
+}
+
+func testAQueryOfAnUnloadedMemberWritesNothing(t *testing.T) {
 	c := newCluster(t, 1, group.RawType("large", func() group.Machine { return new(large) }))
 	c.stop(1)
 	disk := &counting{Store: c.nodes[1].store}
@@ -179,7 +189,10 @@ func TestAQueryOfAnUnloadedMemberWritesNothing(t *testing.T) {
 
 // Hazard 71: if the leader's node is gone, nobody notices as long as the group is unloaded. The next call elects another leader.
 func TestHazard71_ACallElectsALeaderForAnUnloadedGroup(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testACallElectsALeaderForAnUnloadedGroup)
+}
+
+func testACallElectsALeaderForAnUnloadedGroup(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
@@ -202,7 +215,10 @@ func TestHazard71_ACallElectsALeaderForAnUnloadedGroup(t *testing.T) {
 
 // Hazard 71: if most nodes are lost, an unloaded leader must not seem to lead. Nobody would learn that its group has to be recovered.
 func TestHazard71_AnUnloadedLeaderNeedsAQuorum(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnUnloadedLeaderNeedsAQuorum)
+}
+
+func testAnUnloadedLeaderNeedsAQuorum(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
@@ -225,7 +241,10 @@ func TestHazard71_AnUnloadedLeaderNeedsAQuorum(t *testing.T) {
 
 // Hazard 71: after a restart of all nodes, members with nothing to do stay on disk, and know no leader. The first call elects one.
 func TestHazard71_ARestartLoadsOnlyWhatHasWork(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testARestartLoadsOnlyWhatHasWork)
+}
+
+func testARestartLoadsOnlyWhatHasWork(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	awake := drowsy()
@@ -259,7 +278,10 @@ func TestHazard71_ARestartLoadsOnlyWhatHasWork(t *testing.T) {
 
 // A group that never sleeps has a leader also after a restart of all nodes, without a call.
 func TestARestartLoadsWhatNeverSleeps(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testARestartLoadsWhatNeverSleeps)
+}
+
+func testARestartLoadsWhatNeverSleeps(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := quick
 	config.SnapshotLeast, config.SnapshotMost = 1, 1
@@ -287,6 +309,10 @@ func TestARestartLoadsWhatNeverSleeps(t *testing.T) {
 // Hazard 77: if the members need more memory than they may use, those that sleep are unloaded before UnloadAfter, until it is enough. Those
 // in use stay.
 func TestHazard77_ShortMemoryUnloadsSleepingMembers(t *testing.T) {
+	inBubble(t, testShortMemoryUnloadsSleepingMembers)
+}
+
+func testShortMemoryUnloadsSleepingMembers(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.stop(1)
 	const enough = 4
@@ -331,7 +357,9 @@ func TestHazard77_ShortMemoryUnloadsSleepingMembers(t *testing.T) {
 }
 
 // A burst of calls loads a member once.
-func TestCallsShareALoad(t *testing.T) {
+func TestCallsShareALoad(t *testing.T) { inBubble(t, testCallsShareALoad) }
+
+func testCallsShareALoad(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", drowsy(), 1)
 	c.command(g1, Proposal{Body: number(1)})
@@ -360,6 +388,10 @@ func TestCallsShareALoad(t *testing.T) {
 // Hazard 135: while the disk is full, the rest of the log is for votes and for what frees space. Queries of groups that were unloaded must not
 // use it up, so they write nothing.
 func TestHazard135_AQueryOfAnUnloadedGroupWritesNothingToTheLog(t *testing.T) {
+	inBubble(t, testAQueryOfAnUnloadedGroupWritesNothingToTheLog)
+}
+
+func testAQueryOfAnUnloadedGroupWritesNothingToTheLog(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
@@ -380,8 +412,8 @@ func TestHazard135_AQueryOfAnUnloadedGroupWritesNothingToTheLog(t *testing.T) {
 }
 
 // Hazard 127: a member that is unloaded while the ends of all logs are read is among them. Otherwise a backup would wake its group.
+// It runs alone and in real time, since it reads without a pause.
 func TestHazard127_AMemberThatIsUnloadedHasALog(t *testing.T) {
-	t.Parallel()
 	const groups, rounds = 30, 5
 	c := newCluster(t, 1, sumType)
 	for g := range ident.GroupID(groups) {

@@ -14,8 +14,7 @@ import (
 func TestAMemberWithAnUncommittedEntryIsNotLeftOnDisk(t *testing.T) {
 	t.Parallel()
 	for name, marked := range map[string]bool{"it is not marked": false, "release 2 has marked it": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, group.RawType("great", func() group.Machine { return new(great) }))
 			c.add(g1, "great", drowsy(), 1, 2, 3)
 			c.command(g1, Proposal{Body: number(1)})

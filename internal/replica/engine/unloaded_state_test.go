@@ -9,7 +9,10 @@ import (
 // Hazard 70: a backup gets everything that an unloaded member has, and a recovery learns how far its log goes, also if its snapshot lacks the
 // last entries.
 func TestHazard70_AnUnloadedMemberTellsAllThatItHas(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAnUnloadedMemberTellsAllThatItHas)
+}
+
+func testAnUnloadedMemberTellsAllThatItHas(t *testing.T) {
 	c := newCluster(t, 1, group.RawType("large", func() group.Machine { return new(large) }))
 	config := drowsy()
 	config.SnapshotLeast = 4000

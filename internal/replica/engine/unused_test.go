@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -40,14 +39,7 @@ func (c *cluster) addNow(g ident.GroupID, typ string, config group.Config) {
 }
 
 // Queries count as use, and pending timers keep a group. A group that nobody uses ends, although it sleeps.
-func TestAnUnusedGroupEnds(t *testing.T) {
-	t.Parallel()
-	start := time.Now().Add(time.Hour)
-	synctest.Test(t, func(t *testing.T) { // skips the longestNap of the sleeping group
-		time.Sleep(time.Until(start)) // see memnet.PrepareBubble
-		endUnusedGroups(t)
-	})
-}
+func TestAnUnusedGroupEnds(t *testing.T) { inBubble(t, endUnusedGroups) }
 
 func endUnusedGroups(t *testing.T) {
 	typ, write, later, read := noteType(time.Hour)
@@ -97,6 +89,10 @@ func endUnusedGroups(t *testing.T) {
 
 // A command that was applied since the decision keeps the group.
 func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
+	inBubble(t, testTheEndOfAnUnusedGroupComesTooLate)
+}
+
+func testTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	typ, write, _, _ := noteType(time.Hour)
 	c := newCluster(t, 3, typ)
 	c.addNow(g1, "note", quick)
@@ -128,7 +124,10 @@ func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 
 // A newer program lets groups of a type end when nobody uses them. That also ends those that an older program has left on disk.
 func TestAGroupOnDiskEndsWhenItsTypeSaysSo(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAGroupOnDiskEndsWhenItsTypeSaysSo)
+}
+
+func testAGroupOnDiskEndsWhenItsTypeSaysSo(t *testing.T) {
 	typ, write, _, _ := noteType(0)
 	c := newCluster(t, 1, typ)
 	c.add(g1, "note", drowsy(), 1)

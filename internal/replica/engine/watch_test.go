@@ -67,7 +67,10 @@ func (c *cluster) watchIsIdle(polls int) func() bool {
 }
 
 func TestAWatchedQueryIsComputedOnceForAllWatchers(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAWatchedQueryIsComputedOnceForAllWatchers)
+}
+
+func testAWatchedQueryIsComputedOnceForAllWatchers(t *testing.T) {
 	typ, queries := queriedType()
 	c := newCluster(t, 3, typ)
 	c.add(g1, "queried", quick, 1, 2, 3)
@@ -103,8 +106,9 @@ func TestAWatchedQueryIsComputedOnceForAllWatchers(t *testing.T) {
 	}
 }
 
-func TestWatchersLetAGroupSleep(t *testing.T) {
-	t.Parallel()
+func TestWatchersLetAGroupSleep(t *testing.T) { inBubble(t, testWatchersLetAGroupSleep) }
+
+func testWatchersLetAGroupSleep(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	config := quick
 	config.SleepAfter, config.ElectionTimeout = 300*time.Millisecond, time.Minute // a poll ends with its leader: no other may be elected
@@ -133,6 +137,10 @@ func TestWatchersLetAGroupSleep(t *testing.T) {
 
 // A member that has just become the leader may still apply what its predecessor has shown to watchers.
 func TestHazard56_AWatcherGetsNoAnswerFromBeforeTheOneThatItHas(t *testing.T) {
+	inBubble(t, testAWatcherGetsNoAnswerFromBeforeTheOneThatItHas)
+}
+
+func testAWatcherGetsNoAnswerFromBeforeTheOneThatItHas(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
@@ -160,7 +168,7 @@ func TestHazard56_PollsEndWithTheLeadership(t *testing.T) {
 		"destroyed": func(c *cluster, leader *Host) { leader.Lifecycle.Destroy(g1) },
 		"closed":    func(c *cluster, leader *Host) { c.stop(leader.node) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, sumType)
 			c.add(g1, "sum", quick, 1, 2, 3)
 			c.command(g1, Proposal{Body: number(1)})
@@ -177,6 +185,10 @@ func TestHazard56_PollsEndWithTheLeadership(t *testing.T) {
 
 // Who watched a group that ends itself gets its last answer, and then hears of the end.
 func TestWatchersOfAGroupThatEndsItself(t *testing.T) {
+	inBubble(t, testWatchersOfAGroupThatEndsItself)
+}
+
+func testWatchersOfAGroupThatEndsItself(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 3, typ)
 	c.add(1, "tower", quick, 1, 2, 3)
@@ -203,7 +215,10 @@ func TestWatchersOfAGroupThatEndsItself(t *testing.T) {
 
 // The name may lead to the next group a moment later, so the watcher's node must not have to ask again.
 func TestAPollThatWaitsGetsTheLastStateOfAGroupThatLingers(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAPollThatWaitsGetsTheLastStateOfAGroupThatLingers)
+}
+
+func testAPollThatWaitsGetsTheLastStateOfAGroupThatLingers(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 1, typ)
 	c.add(g1, "tower", quick, 1)

@@ -21,7 +21,10 @@ type transparent struct{ group.Machine }
 func (t transparent) Unwrap() group.Machine { return t.Machine }
 
 func TestAWrapperMayHaveCommandsOfItsOwn(t *testing.T) {
-	t.Parallel()
+	inBubble(t, testAWrapperMayHaveCommandsOfItsOwn)
+}
+
+func testAWrapperMayHaveCommandsOfItsOwn(t *testing.T) {
 	c := newCluster(t, 1,
 		group.RawType("enveloped", func() group.Machine { return enveloped{behaving.NewMachine()} }),
 		group.RawType("transparent", func() group.Machine { return transparent{behaving.NewMachine()} }))
