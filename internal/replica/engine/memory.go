@@ -46,19 +46,13 @@ func (h *shared) memberBytes() int64 {
 // makeRoom unloads members early while memory is short. Of a few at a time, it takes the one that is missed least. To keep all of them in that order
 // would cost each call something.
 func (l *eventLoop) makeRoom() {
-	const sample, patience, stride = 8, 32, 1_000_003 // a prime, so that the hand reaches all members
-	h, tired := l.host, int64(0)                      // bytes of those that can be unloaded at the next tick
-	inVain := 0                                       // looks since the last one that found a member. After a start, none may be able to leave for a long time
+	const patience = 32
+	h, tired := l.host, int64(0) // bytes of those that can be unloaded at the next tick
+	inVain := 0                  // looks since the last one that found a member. After a start, none may be able to leave for a long time
 	l.takeCensus()
 	looks := min(scheduleOf(l).Len(), 2*unloadsPerTick)
 	for ; looks > 0 && inVain < patience && h.memory.Excess() > tired*int64(len(h.loops)); looks-- {
-		var first *member
-		for range min(sample, scheduleOf(l).Len()) {
-			l.hand = (l.hand + stride) % scheduleOf(l).Len()
-			if m := scheduleOf(l).At(l.hand); (first == nil || m.stay.leavesBefore(m, first)) && m.stay.mayLeaveEarly(m) {
-				first = m
-			}
-		}
+		first := l.pickToLeave()
 		switch inVain++; {
 		case first == nil:
 		case first.pace() != liveness.Asleep:
@@ -71,10 +65,31 @@ func (l *eventLoop) makeRoom() {
 			return
 		default:
 			first.stay.early.Store(true)
-			l.unload(first)
+			l.unloadDespiteTrials(first)
 			inVain = 0
 		}
 	}
+}
+
+// pickToLeave returns the member that is missed least among the next few, or nil if none of them may leave. Leaders
+// that transaction functions still need come last.
+func (l *eventLoop) pickToLeave() *member {
+	const sample, stride = 8, 1_000_003 // a prime, so that the hand reaches all members
+	var first, firstNeeded *member
+	for range min(sample, scheduleOf(l).Len()) {
+		l.hand = (l.hand + stride) % scheduleOf(l).Len()
+		switch m := scheduleOf(l).At(l.hand); {
+		case first != nil && !m.stay.leavesBefore(m, first), !m.stay.mayLeaveEarly(m):
+		case m.staysForTrials() == 0:
+			first = m
+		case firstNeeded == nil || m.stay.leavesBefore(m, firstNeeded):
+			firstNeeded = m
+		}
+	}
+	if first == nil && firstNeeded != nil && !l.host.memory.HasRoomForTrials() {
+		return firstNeeded
+	}
+	return first
 }
 
 func (r *residence) leavesBefore(m *member, other *member) bool {

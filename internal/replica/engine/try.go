@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -153,6 +154,16 @@ func (r *trialRun) report(grant *ReadGrant, began int64) {
 	c.Add(timing.Queue, time.Duration(began-r.received)-c.Took())
 	c.Add(timing.Code, time.Duration(now-began))
 	a.Report(c, r.trace)
+}
+
+// staysForTrials returns how long a leader should stay in memory, because transaction functions may come back for what
+// it remembers of their trials. Without that, a function must check its objects again or start over, and would find
+// the leader unloaded again each time.
+func (m *member) staysForTrials() (left time.Duration) {
+	if m.role == consensus.Leader { // while its apply worker is busy, it cannot be unloaded anyway
+		m.applier.TryRead(func(s *rsm.State) { left = s.TrialsMatterFor(m.host.Clock.Now().UnixNano()) })
+	}
+	return left
 }
 
 // TryNew serves a trial for an object that has no replicas, see rsm.TryNew. known is false if this node does not have the type.

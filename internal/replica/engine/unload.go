@@ -23,7 +23,8 @@ import (
 // followers.
 //
 // Members with hooks stay loaded, and so does the catalog. See waiting_leader.go for effects and messages, and
-// idle_watches.go for watchers.
+// idle_watches.go for watchers. A leader also waits for the transaction functions that have called it, see
+// staysForTrials.
 
 // MayElect returns false if most of the voters' nodes of a group are gone, as far as this node knows.
 func (h *Directory) MayElect(g ident.GroupID) bool {
@@ -140,6 +141,15 @@ func (m *member) leaveSoon() {
 
 // unload unloads a sleeping member. If that must wait, it is put off: for long if the member was used or has something to do.
 func (l *eventLoop) unload(m *member) {
+	if wait := m.staysForTrials(); wait > 0 {
+		l.putOff(m, liveness.Asleep, wait)
+		return
+	}
+	l.unloadDespiteTrials(m)
+}
+
+// unloadDespiteTrials is unload without regard for transaction functions, which may then have to run again.
+func (l *eventLoop) unloadDespiteTrials(m *member) {
 	h, after := l.host, m.unloadAfter()
 	if after == 0 || m.stay.used.Swap(false) || !m.idle() || m.log.keepsLog(m) {
 		l.putOff(m, liveness.Asleep, after)

@@ -53,6 +53,7 @@ type State struct {
 type leaderNotes struct {
 	rehearsal transaction.Rehearsal
 	attempts  attempt.Records
+	triedAt   int64 // the leader's time at the last trial
 	early     *trial.Early
 }
 

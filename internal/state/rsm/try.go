@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/globalindex"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/attempt"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -54,7 +55,7 @@ func (s *State) Try(l trial.Leader, now int64, t typedef.Trial) (a typedef.Trial
 		st.BeginTrial(t.Tracked())
 	}
 	a, cause = s.openNotes().attempts.Try(&e.Draft, t)
-	a.Time = now
+	a.Time, s.notes.triedAt = now, now
 	for _, st := range e.stages {
 		st.FinishTrial()
 	}
@@ -62,6 +63,16 @@ func (s *State) Try(l trial.Leader, now int64, t typedef.Trial) (a typedef.Trial
 		*l.Used = e.TakeUsage()
 	}
 	return a, cause, s.Object.RowsErr()
+}
+
+// TrialsMatterFor returns how long the records of trials may still serve a check or a commit. now is the leader's time.
+func (s *State) TrialsMatterFor(now int64) time.Duration {
+	if s.notes == nil {
+		return 0
+	}
+	// Records expire by the group's time, which stands still while it is ahead of the clock.
+	longest := attempt.KeepTime - time.Duration(now-s.notes.triedAt).Abs()
+	return max(0, min(s.notes.attempts.TimeLeft(max(s.Time, now)), longest))
 }
 
 // TryNew is Try for an object that has no replicas yet. absent says that it does not exist at all. indexes is the

@@ -56,6 +56,8 @@ func TestSeedsOfProgressThatHaveFailed(t *testing.T) {
 		752678468: "",        // the object that was called last is checked first, and loses its record
 		881100024: "",        // an object is locked while a transaction asks whether it is absent
 		991100136: "",        // a command pauses ever longer while others keep ending its object
+
+		500001000006: "", // the leader of an index's shard is unloaded while a transaction confirms its keys
 	} {
 		if f := functions.NewProgress(sim.Rig(nil), theme).Try(seed); !f.Passing() {
 			t.Error(f)

@@ -50,6 +50,9 @@ const (
 	TimerOverhead  = 256
 	// LeastExcess is the least memory beyond the bound at which a node refuses anything.
 	LeastExcess = 8 << 20
+	// TrialExcess is the memory beyond the bound that leaders may take while transaction functions need them. It holds the
+	// small objects of a few large functions, and is too little to make memory Crowded.
+	TrialExcess = LeastExcess / 4
 )
 
 // capacity returns how many members fit into the memory at most.
@@ -100,6 +103,9 @@ func (b *Memory) Exceeds(quarters int64) bool { return b.Limit > 0 && b.beyond(b
 func (b *Memory) Crowded() bool {
 	return b.critical.Load() || b.Excess() > max(b.bound()/8, LeastExcess/2)
 }
+
+// HasRoomForTrials reports whether the leaders that transaction functions still need may all stay in memory.
+func (b *Memory) HasRoomForTrials() bool { return !b.critical.Load() && b.Excess() <= TrialExcess }
 
 // RefusesLoads reports whether memory is too short for another member. Members that cannot be unloaded are no reason, unless the process is in danger:
 // they might keep the others on disk for good.

@@ -5,7 +5,8 @@
 // and compare the answers, or it can find that nothing which the call has read was changed. For the second way it keeps a record of what the calls
 // have read and written. Only that works for an operation whose answer depends on the time or on random numbers.
 //
-// Records are in the leader's memory alone, and any of them may be lost. That can cost a retry, but never safety.
+// Records are in the leader's memory alone, and any of them may be lost. That can cost a retry, but never safety. A
+// function whose records are lost every time cannot finish, so a leader should stay in memory while it has any.
 package attempt
 
 import (
@@ -28,8 +29,8 @@ const (
 	// maxRecords and maxBytes limit the records of one object. Those that would expire first make room.
 	maxRecords = 1024
 	maxBytes   = 32 << 20
-	// keepTime is how long a record lasts after a call, and checkTime how long at least after a check or a commit.
-	keepTime  = time.Minute
+	// KeepTime is how long a record lasts after a call, and checkTime how long at least after a check or a commit.
+	KeepTime  = time.Minute
 	checkTime = 100 * time.Millisecond
 	// redoTime is how long after a call its recorded answers and changes can still be committed.
 	redoTime = 10 * time.Second
@@ -100,6 +101,14 @@ func (rs *Records) Bytes() (n int) {
 		}
 	}
 	return n
+}
+
+// TimeLeft returns how long after now the last record expires, or 0 if there is none.
+func (rs *Records) TimeLeft(now int64) (left time.Duration) {
+	for _, r := range rs.all {
+		left = max(left, time.Duration(r.expires-now))
+	}
+	return left
 }
 
 func (rs *Records) find(ticket uint64) *record {

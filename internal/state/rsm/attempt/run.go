@@ -161,7 +161,7 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 	if r != nil && t.Mode == typedef.Check {
 		// Another pass over the function's objects may follow, and takes time in proportion to what has passed since the
 		// call.
-		r.expires = d.Now + min(max(4*(d.Now-r.time), int64(checkTime)), int64(keepTime))
+		r.expires = d.Now + min(max(4*(d.Now-r.time), int64(checkTime)), int64(KeepTime))
 		return typedef.TrialAnswer{Ticket: r.ticket}, nil
 	}
 	r = r.ifRecent(d)
@@ -187,7 +187,7 @@ func (rs *Records) Try(d *trial.Draft, t typedef.Trial) (a typedef.TrialAnswer, 
 			return typedef.TrialAnswer{Status: typedef.Conflicted}, nil
 		}
 	}
-	a.Status, r.expires = typedef.Renewed, d.Now+int64(keepTime)
+	a.Status, r.expires = typedef.Renewed, d.Now+int64(KeepTime)
 	if t.Mode == typedef.Try {
 		step := &t.Steps[len(earlier)]
 		last := run(d, step)
