@@ -248,13 +248,30 @@ func (m *Machine) enterGroup(g *Group) (old *Group) {
 // enterTable is enterGroup for all groups of a machine without any.
 func (m *Machine) enterTable(t *groupTable) {
 	m.groups = t
+	// Most groups share all their parts with many others, and the counts depend on nothing else.
+	type parts struct {
+		spec       *Spec
+		membership *Membership
+		rare       *Rare
+	}
+	const mostKinds = 4096
+	alike := make(map[parts]int)
+	countAlike := func() {
+		for p, n := range alike {
+			m.count(&Group{Spec: p.spec, Membership: p.membership, Rare: p.rare}, n)
+			m.ofType[p.spec.Type] += n
+		}
+		clear(alike)
+	}
 	for g := range t.list().after("") {
 		if !g.settled() {
 			m.unsettled.ReplaceOrInsert(detach(*g))
 		}
-		m.count(g, 1)
-		m.ofType[g.Type]++
+		if alike[parts{g.Spec, g.Membership, g.Rare}]++; len(alike) == mostKinds {
+			countAlike()
+		}
 	}
+	countAlike()
 }
 
 // list adds a group to the tables that find it, or replaces its former record there.
