@@ -150,7 +150,7 @@ func TestHazard119_ACatchUpFallsBackToWakingTheGroup(t *testing.T) {
 
 func TestTheSweepKeepsTheTailThatANodeHasMissed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		o := newSleepyObject(t)
+		o := newLongLivedObject(t)
 		last := o.missCalls("step")
 		for minutes := 0; o.counts(2).Tails > 0; minutes++ {
 			if minutes == 30 { // three rounds

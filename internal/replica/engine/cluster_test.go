@@ -44,6 +44,7 @@ type cluster struct {
 	// maxQueued limits what waits for a log. 0 means the log's default.
 	maxQueued    int64
 	stuckAfter   time.Duration
+	tick         time.Duration           // 0 means 10 ms
 	memory       int64                   // HostConfig.MemberMemory
 	programs     map[ident.NodeID]uint64 // what runs on each node, 0 means 1
 	rules        map[ident.NodeID]uint8  // the newest rules that each node knows, 0 means all
@@ -129,7 +130,8 @@ func (c *cluster) start(id ident.NodeID) {
 	n.inbox, n.done = make(chan func(), 4096), make(chan struct{})
 	logger := slog.New(slog.NewTextHandler(io.MultiWriter(testWriter{c.t}, &c.logged), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	host, err := NewHost(HostConfig{
-		Node: id, Log: n.log, Store: n.store, Transport: n, Types: c.types, Logger: logger, Tick: 10 * time.Millisecond,
+		Node: id, Log: n.log, Store: n.store, Transport: n, Types: c.types, Logger: logger,
+		Tick:    cmp.Or(c.tick, 10*time.Millisecond),
 		Program: max(1, c.programs[id]), Rules: c.rules[id], MemberMemory: c.memory, StuckAfter: c.stuckAfter,
 		Exec: setClock{scheduler.System, &n.wall}, Indexes: c.indexes, Boot: n.boot + 1,
 	})

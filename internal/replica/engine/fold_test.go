@@ -111,7 +111,7 @@ func TestHazard217_ALoadWaitsForTheSnapshot(t *testing.T) {
 
 func TestTheSweepFoldsTailsWithinItsRound(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		o := newSleepyObject(t)
+		o := newLongLivedObject(t)
 		o.growTails("step")
 		o.withoutLoads(func() { time.Sleep(11 * time.Minute) }, 2)
 		if o.counts(2).Tails != 0 || o.hasLog(2, g1) {

@@ -36,7 +36,18 @@ func newCrampedObject(t *testing.T) *sleepyObject {
 	return newObjectWith(t, group.Config{ElectionTimeout: time.Second, UnloadAfter: time.Hour}, 4<<10)
 }
 
+// newLongLivedObject is a sleepyObject for a test that lets minutes pass. Its nodes tick at the default rate, since
+// faster ticks would take most of the test's CPU time.
+func newLongLivedObject(t *testing.T) *sleepyObject {
+	config := group.Config{ElectionTimeout: time.Second, UnloadAfter: time.Millisecond}
+	return newObjectWithTick(t, config, 0, defaultTick)
+}
+
 func newObjectWith(t *testing.T, config group.Config, memory int64) *sleepyObject {
+	return newObjectWithTick(t, config, memory, 0)
+}
+
+func newObjectWithTick(t *testing.T, config group.Config, memory int64, tick time.Duration) *sleepyObject {
 	o := &sleepyObject{mailWorks: make(chan struct{})}
 	d := group.DefineObject("tally", func() *int { return new(int) })
 	step := group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
@@ -61,7 +72,8 @@ func newObjectWith(t *testing.T, config group.Config, memory int64) *sleepyObjec
 	})
 	group.Query(d, "get", func(n *int, _ group.None) (int, error) { return *n, nil })
 	o.cluster = newCluster(t, 3, d)
-	if o.memory = memory; memory > 0 {
+	o.memory, o.tick = memory, tick
+	if memory > 0 || tick > 0 {
 		for id := range ident.NodeID(3) {
 			o.stop(id + 1)
 			o.start(id + 1)
@@ -191,7 +203,7 @@ func testTailsSurviveTheLeaderAndARestart(t *testing.T) {
 // Only the followers may be left to fire a timer that the last command has moved forward, also after they restart.
 func TestHazard294_RecordsLearnOfAnEarlierTimer(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		o := newSleepyObject(t)
+		o := newLongLivedObject(t)
 		o.growTails("hour")
 		o.growTails("soon")
 		o.wantDueSoon(2)
