@@ -14,8 +14,11 @@ import (
 //
 // Timers are part of the replicated state. A timer takes effect once and not before its time, usually within 100 ms
 // after it, whichever node leads then. If the group has no leader at that time, the timer fires as soon as there is
-// one. Timers fire in the order of their times, but a timer that must be retried does not hold up later ones. The
-// result of the command is dropped.
+// one. The result of the command is dropped.
+//
+// Timers fire in the order of their times, with two exceptions. A timer that must be retried does not hold up later
+// ones. And if the command of a timer schedules another for a time that has already passed, the timers that were due
+// by then may fire before the new one.
 //
 // If the command of an object returns an error, it runs again after 1 s, 2 s, 4 s and so on, up to 10 times. The
 // object then keeps it as a failed timer, which is reported until an operator retries or discards it, or Schedule or

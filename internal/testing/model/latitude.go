@@ -22,6 +22,10 @@ var (
 		Reason: "a call is refused while nodes run the old build",
 		Burst:  170, PerMille: 160, Focused: 500,
 	}
+	overtakenTimer = driver.Allowance{
+		Reason: "a timer that another one has set fires after a later one", Of: driver.Cases,
+		Burst: 2, PerMille: 1, Focused: 5,
+	}
 )
 
 // shape says which builds can read a stored state.

@@ -24,7 +24,7 @@ import (
 
 // found has seeds that once failed, by target. The quick tests leave them out.
 var found = map[string][]uint64{
-	"grouptest": {7100812, 722002682, 1491110841}, "grouptest-tables": {563562062, 3056123542},
+	"grouptest": {7100812, 722002682, 1491110841, 77200420}, "grouptest-tables": {563562062, 3056123542},
 	"indexes": {623057721, 909278696, 10913924},
 	"sim":     {1047, 520500866, 724000045, 730000003, 742000117, 2497924062, 730101778, 584200002, 271053081},
 	"client":  {720000029, 810000100},

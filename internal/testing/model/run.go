@@ -120,6 +120,10 @@ func runOnce(t Target, c *Case, seed uint64) report {
 	if r.model.owedRepeated {
 		r.report.Allow(repeatedItem)
 	}
+	inOrder := func(w *world) bool { return !w.overtaken }
+	if r.model.err == nil && !slices.ContainsFunc(r.model.worlds, inOrder) {
+		r.report.Allow(overtakenTimer)
+	}
 	r.report.Violation, _ = errors.AsType[*driver.Violation](r.model.err)
 	if errors.Is(r.model.err, errUndecided) {
 		r.report.GiveUp(errUndecided.Error())

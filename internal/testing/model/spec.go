@@ -16,6 +16,8 @@ type world struct {
 	effects  []effect
 	calls    []request     // that have not returned, or whose outcome is unknown
 	latest   time.Duration // since then, nothing has changed that could hold something up
+
+	overtaken bool // a timer has fired before an earlier one, see applyTimer
 }
 
 // An object is what belongs to a name.
@@ -43,8 +45,8 @@ type object struct {
 type timer struct {
 	key, script int
 	due         time.Duration
-	put, failed bool // it was put off; and that was for its own error
-	chained     bool // the command of another timer has set it
+	put, failed bool  // it was put off; and that was for its own error
+	waitsFor    []int // the scripts of later timers that may fire first, see applyTimer; worlds share it
 }
 
 type key struct {
@@ -139,6 +141,9 @@ func (m *model) apply(w *world, n Name, s *Script, note string, at time.Duration
 	}
 	o.exists, o.used, o.shape, o.log = true, max(o.used, at), m.written(n, o.shape), entry(o.log, s.ID, note)
 	o.hasState = true
+	for i := range o.timers { // no other command runs between the timers of one entry
+		o.timers[i].waitsFor = nil
+	}
 	m.write(o, m.types[n.kind()].Schema, s)
 	if s.has(bump) && o.quota > 0 {
 		o.quota++
@@ -370,14 +375,15 @@ func (m *model) firings(w *world, n Name) (all []event) {
 	timers := w.groups[n].timers
 	for i, t := range timers {
 		s := m.app.scripts[t.script]
-		if slices.ContainsFunc(timers, func(u timer) bool {
+		precedes := func(u timer) bool {
 			first := m.app.scripts[u.script]
-			// Timers that were put off can become due in one entry. A timer that one of them sets waits for the next.
-			mayComeLater := u.put || (t.put && u.chained)
-			return !mayComeLater && !m.mayWait(w, n, first.Needs) && m.app.timeOf(first) < m.app.timeOf(s)
-		}) {
+			return !u.put && !m.mayWait(w, n, first.Needs) && m.app.timeOf(first) < m.app.timeOf(s)
+		}
+		holdsUp := func(u timer) bool { return precedes(u) && !slices.Contains(u.waitsFor, t.script) }
+		if slices.ContainsFunc(timers, holdsUp) {
 			continue
 		}
+		overtakes := slices.ContainsFunc(timers, precedes)
 		e := event{what: "a timer does not fire", due: t.due, optional: m.mayWait(w, n, s.Needs)}
 		if m.mayRefusePuts(n, s) {
 			if e.optional = true; !t.put {
@@ -395,10 +401,8 @@ func (m *model) firings(w *world, n Name) (all []event) {
 			e.happen = func(w *world) { w.groups[n].timers[i].put = true }
 		case failure == "" || m.types[n.kind()].Machine:
 			e.happen = func(w *world) {
-				w.groups[n].cancel(t.key)
-				_, _, ends := m.apply(w, n, s, "", t.due)
-				w.groups[n].noteChained(s)
-				m.commit(w, n, ends)
+				w.overtaken = w.overtaken || overtakes
+				m.commit(w, n, m.applyTimer(w, n, t))
 			}
 		case !t.failed:
 			e.happen = func(w *world) { w.groups[n].timers[i].put, w.groups[n].timers[i].failed = true, true }
@@ -415,13 +419,27 @@ func (m *model) firings(w *world, n Name) (all []event) {
 	return all
 }
 
-// noteChained marks the timers that the script of a timer has set.
-func (o *object) noteChained(s *Script) {
-	for i, t := range o.timers {
-		if slices.ContainsFunc(s.Acts, func(a Act) bool { return a.Verb == schedule && a.Script.ID == t.script }) {
-			o.timers[i].chained = true
+// applyTimer runs the command of a timer. All timers that are due fire in one entry, and a timer that one of them sets
+// waits for the next entry. So the timers that were pending before may overtake the new one.
+func (m *model) applyTimer(w *world, n Name, t timer) (ends bool) {
+	o := &w.groups[n]
+	o.cancel(t.key)
+	pending := slices.Clone(o.timers)
+	_, _, ends = m.apply(w, n, m.app.scripts[t.script], "", t.due)
+	timeOf := func(t timer) time.Duration { return m.app.timeOf(m.app.scripts[t.script]) }
+	for i := range o.timers {
+		u := &o.timers[i]
+		if was := slices.IndexFunc(pending, func(p timer) bool { return p.script == u.script }); was >= 0 {
+			u.waitsFor = pending[was].waitsFor
+			continue
+		}
+		for _, p := range pending {
+			if timeOf(p) > timeOf(*u) {
+				u.waitsFor = append(u.waitsFor, p.script)
+			}
 		}
 	}
+	return ends
 }
 
 // retryTimers is what an operator's retry does: failed timers are pending again, and none waits for a long pause.

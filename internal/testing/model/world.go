@@ -32,6 +32,7 @@ func (w *world) identity() string {
 	slices.SortStableFunc(w.messages, func(a, b message) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) })
 	slices.SortStableFunc(w.effects, func(a, b effect) int { return cmp.Compare(a.script, b.script) })
 	b := digest(make([]byte, 0, 512)).add(int64(w.latest), int64(len(w.messages)), int64(len(w.effects)), int64(len(w.calls)))
+	b = b.text("", w.overtaken)
 	for n := range w.groups {
 		o := &w.groups[n]
 		b = b.add(int64(o.quota), int64(o.shape), int64(o.used), int64(len(o.timers)), int64(len(o.keys)), int64(len(o.watcher.unseen)))
@@ -41,7 +42,11 @@ func (w *world) identity() string {
 			b = b.add(int64(c.sum))
 		}
 		for _, t := range o.timers {
-			b = b.add(int64(t.key), int64(t.script), int64(t.due)).text("", t.put, t.failed, t.chained)
+			b = b.add(int64(t.key), int64(t.script), int64(t.due)).text("", t.put, t.failed)
+			b = b.add(int64(len(t.waitsFor)))
+			for _, script := range t.waitsFor {
+				b = b.add(int64(script))
+			}
 		}
 		slices.SortFunc(o.failed, func(a, b timer) int { return cmp.Compare(a.key, b.key) })
 		b = b.add(int64(len(o.failed)))
