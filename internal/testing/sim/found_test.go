@@ -64,6 +64,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 500000000617}, // the check missed an entry that a record had stored, but never acknowledged
 		{Fleets, 500000000024}, // a transfer was dropped because its turn came while an unloaded leader lacked its quorum
 		{Groups, 500000101635}, // a record ignored a new leader's probe, because it had the entry and knew the round
+		{Groups, 500001100131}, // the simulator replaced a lost member of an upgraded group on an older node
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute

@@ -242,6 +242,10 @@ func (g *groupModel) move(n *node, s *consensus.Status) {
 			if replica.voter {
 				wantVoters++
 			}
+			if !s.Config.Contains(id) && replica.node.isOlderThan(n) {
+				g.placeElsewhere(replica)
+				return
+			}
 			if !s.Config.Contains(id) {
 				change.AddLearners = append(change.AddLearners, consensus.Member{ID: id, Node: uint64(replica.node.id)})
 			}
@@ -274,6 +278,18 @@ func (g *groupModel) move(n *node, s *consensus.Status) {
 	g.changed = g.w.now
 	n.host.Lifecycle.Change(g.id, change, s.ConfigIndex, func(error) {})
 	n.busy()
+}
+
+// isOlderThan reports whether an upgrade has reached the other node, but not this one.
+func (n *node) isOlderThan(other *node) bool { return n.rules != 0 && other.rules == 0 }
+
+// placeElsewhere gives up a replica whose node may not know the rules of the group, and chooses a node again. A fleet
+// raises no group's rules until all its nodes know them. Without a catalog, a group only waits for its own members.
+func (g *groupModel) placeElsewhere(r *replica) {
+	r.wanted = false
+	g.replicaFor(g.w.anyNode(), true)
+	g.needVoter()
+	g.w.result.Counts["replicas kept from older nodes"]++
 }
 
 func caughtUp(s *consensus.Status, id consensus.MemberID) bool {

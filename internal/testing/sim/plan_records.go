@@ -40,7 +40,7 @@ func (p *Plan) mostlyRecords(allowed Faults) {
 		p.think, p.Duration, c.SleepAfter = time.Second, 2*p.Duration, 100*time.Millisecond
 		if upgrades {
 			p.olderRulesFor = p.Duration / 4
-			p.Faults &^= Change // without a catalog, nothing keeps an upgraded group from an older node
+			p.Faults &^= Change // only lost members are replaced, see placeElsewhere
 		}
 		return
 	}
