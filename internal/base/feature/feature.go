@@ -32,11 +32,13 @@ const (
 	Release9 = 9
 	// Newest is the newest version that this program knows.
 	Newest = Release9
+	// OldestAccepted is the version that every node knows beside which this program runs.
+	OldestAccepted = Release8
 )
 
 // Accepts reports whether this program runs beside a node whose program knows versions up to known. That is true from the previous
 // release on.
-func Accepts(known uint8) bool { return known >= Release8 }
+func Accepts(known uint8) bool { return known >= OldestAccepted }
 
 // CanRise reports whether a program that knows versions up to known lets a fleet rise above its present version.
 func CanRise(present, known uint8) bool { return known > present }

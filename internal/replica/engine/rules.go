@@ -25,6 +25,9 @@ func (m *member) nextRules() uint8 {
 			known = min(known, h.Health.peers.Of(node).Rules)
 		}
 	}
+	if h.config.Fleet != nil && !h.followsCatalog() { // the node is between two copies of the catalog
+		known = min(known, feature.OldestAccepted) // nodes without a member of this group may know no more
+	}
 	if m.spec.Group.IsCatalog() { // all nodes will follow it, and a catalog that was recovered has only one member at first
 		m.host.Health.peers.Each(func(_ ident.NodeID, p liveness.Peer) { known = min(known, p.Rules) })
 		known = h.Health.peers.KnownToAll(known, h.config.Fleet, h.node)
