@@ -38,6 +38,7 @@ func newFleetWire(m *machine, c wire.Config) *fleetWire {
 	if n := m.node; n.drawn != nil {
 		n.drawn[n.boot] = c.Boot
 	}
+	m.node.succession.begin(m.node.boot, c.Boot)
 	return &fleetWire{transport: &transport{m.node, m.node.boot}, m: m, config: c, fleet: c.Fleet,
 		shakes: make(map[*machine]*handshake), taken: make(map[ident.NodeID]*fleetWire)}
 }
@@ -176,6 +177,9 @@ func (t *fleetWire) CallAsync(to ident.NodeID, body []byte, deadline time.Time, 
 		if !ended {
 			ended = true
 			t.open--
+			if err == nil {
+				t.n.succession.answered(to, body, b)
+			}
 			done(b, err)
 			t.n.busy()
 		}

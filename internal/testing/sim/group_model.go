@@ -39,7 +39,7 @@ type groupModel struct {
 	configs   []configEntry
 	seen      [][]logEntry // by index: all entries that were ever durable
 	leaders   map[uint64]ident.MemberID
-	firstBoot uint64 // of the process that led the first term
+	firstBoot uint64 // of the process that may lead the first term
 	votes     map[vote]uint64
 	snapshots map[uint64]uint64
 
@@ -166,15 +166,12 @@ func (g *groupModel) leads(by *node, id ident.MemberID, term uint64) {
 }
 
 // leadsFirst checks who leads the first term, which has no election: the member with the lowest id, until its process
-// ends. A later process may only do so if it has taken over leaderships from a clean stop.
+// ends. Only a succession passes the term on to a later process, see checkSuccession.
 func (g *groupModel) leadsFirst(by *node, id ident.MemberID) {
 	if g.firstBoot == 0 {
 		g.firstBoot = by.boot
 	}
-	if by.boot > g.firstBoot && by.host != nil && by.host.Reports.MemberCounts().LedOn > 0 {
-		g.firstBoot = by.boot
-		g.w.result.Counts["first terms led across a restart"]++
-	}
+	by.checkSuccession()
 	for _, p := range g.first {
 		if p.Member < id || by.boot != g.firstBoot {
 			g.w.violate(Elected, "group %d: member %d leads the first term in boot %d, the first was %d, of %v", g.id, id, by.boot, g.firstBoot, g.first)

@@ -33,6 +33,7 @@ type node struct {
 	lostAt      int64             // when that happened
 	boot        uint64            // number of its process
 	drawn       map[uint64]uint64 // see known
+	succession  succession
 	pausedUntil int64
 	restarting  bool
 	away        bool  // it must not start
@@ -309,6 +310,7 @@ func (n *node) logNext() {
 func (n *node) afterStep() {
 	if n.up && !n.disk.dying {
 		n.process.poll()
+		n.checkSuccession()
 	}
 	if n.up && n.disk.dying {
 		n.crash()
