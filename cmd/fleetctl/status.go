@@ -96,6 +96,7 @@ func (a *app) printStatus(s view.Status) error {
 		a.printNodes(s.Nodes)
 	}
 	a.printLinks(s.Links)
+	a.printBackground(s.Background)
 	a.printNewConsumers(s.NewConsumers)
 	return a.printProblems(s.Problems)
 }

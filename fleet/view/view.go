@@ -42,6 +42,8 @@ type Status struct {
 	ClusterVersion int `json:"cluster_version"`
 	// Links has the state of the network for each pair of zones, ordered by their names.
 	Links []ZoneLink `json:"links,omitempty" msgpack:",omitempty"`
+	// Background has the nodes that are doing background work, by name.
+	Background []Background `json:"background,omitempty" msgpack:",omitempty"`
 	// NewConsumers has the progress of the consumers that may not have reached all objects yet.
 	NewConsumers []NewConsumer `json:"new_consumers,omitempty" msgpack:",omitempty"`
 	// ContinuousBackup is nil if the fleet has none.
@@ -360,8 +362,8 @@ type Problem struct {
 	// gossip_blocked, groups_limit, groups_unknown, history_short, identity, index_duplicates, index_unknown,
 	// infeasible, join_list_outdated, key_changed, limits, lingering_limit, link_broken, link_lossy, member_failed,
 	// members_differ, members_late, members_unresponsive, memory_short, message_waiting, moves_paused, no_leader,
-	// no_quorum, node_dead, node_isolated, node_joining, node_slow, node_unreachable, not_an_object, not_joined,
-	// other_fleet, process_killed, releases_differ, reload_refused, removal_pending, repair_held,
+	// no_quorum, node_dead, node_isolated, node_joining, node_overloaded, node_slow, node_unreachable, not_an_object,
+	// not_joined, other_fleet, process_killed, releases_differ, reload_refused, removal_pending, repair_held,
 	// restore_incomplete, rewind_waits, setting_ignored, starting, state_mismatch, state_not_saved, table_failing,
 	// table_limit, table_unknown, tables_full, timer_failed, timer_failing, timers_late, timers_wait, tokens_differ,
 	// too_few_members, transaction_waiting, udp_blocked.

@@ -36,6 +36,7 @@ type report struct {
 	Links        linkReport
 	Credentials  *credentials.Public `msgpack:",omitempty"`
 	LeadsCatalog bool                `msgpack:",omitempty"`
+	Background   *backgroundReport   `msgpack:",omitempty"`
 }
 
 // Report answers rpc.OpReport, for one group or, if the name is empty, for the whole node.
@@ -59,6 +60,7 @@ func (in *Inspector) report() report {
 	slices.Sort(r.Leaderless)
 	r.Calls, r.Setup, r.Lags = in.Outcomes.Failing(), in.setup(), in.Indexes.Lags()
 	r.Links, r.Credentials, r.LeadsCatalog = in.linkReport(), in.Credentials(), in.catalogLeader() == in.ID
+	r.Background = reportBackground(in.Health.Background())
 	return r
 }
 
@@ -74,6 +76,7 @@ type leaderTable struct {
 	setups        map[ident.NodeID]setup
 	links         map[ident.NodeID]linkReport
 	credentials   map[ident.NodeID]*credentials.Public
+	background    map[ident.NodeID]*backgroundReport
 	catalogLeader ident.NodeID // as this node knows it, or as it reports from behind a bad link; 0 if there is none
 	refused       refusals
 	placement     []view.Problem // what no move can solve
@@ -114,6 +117,7 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 	t := leaderTable{each: make(map[ident.NodeID]int), problems: make(map[ident.NodeID][]view.Problem), failedOn: make(map[ident.GroupID][]ident.NodeID)}
 	t.failing, t.calls = make(map[ident.NodeID]effects.Causes), make(map[ident.NodeID][]failurerate.Failing)
 	t.setups, t.links, t.credentials = make(map[ident.NodeID]setup), make(map[ident.NodeID]linkReport), make(map[ident.NodeID]*credentials.Public)
+	t.background = make(map[ident.NodeID]*backgroundReport)
 	askAll(ctx, in, []byte{byte(rpc.OpReport)}, in.report, func(node ident.NodeID, r report, err error) {
 		if err != nil {
 			t.unresponsive = append(t.unresponsive, node)
@@ -126,7 +130,7 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 		if r.Setup.Rules != 0 { // else it is an old node that is about to be refused
 			t.setups[node] = r.Setup
 		}
-		t.links[node] = r.Links
+		t.links[node], t.background[node] = r.Links, r.Background
 		if r.Credentials != nil {
 			t.credentials[node] = r.Credentials
 		}

@@ -187,6 +187,7 @@ func (in *Inspector) OwnProblems() []view.Problem {
 	out := append(in.groupProblems(""), in.memoryProblems()...)
 	out = append(out, in.diskProblems()...)
 	out = append(out, slowProblems(in.name(), in.Folder, in.Health.Slowness())...)
+	out = append(out, overloadProblems(in.name(), in.Health.Background().Overload)...)
 	if ahead := in.Clock.ClockAhead(); ahead != 0 {
 		out = append(out, clockProblem(in.name(), ahead))
 	}

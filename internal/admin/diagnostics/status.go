@@ -130,6 +130,7 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 	s.Problems = withoutFutileWaits(withoutExplainedTimers(append(s.Problems, failedMajorities(c, table, leaderless)...)))
 	s.Problems = append(s.Problems, callProblems(table.calls, ns, in.Exec.Now(), s.Problems, leaderless)...)
 	s.Problems = append(s.Problems, refused.problems(ns)...)
+	s.Background = viewBackground(table.background, ns)
 	s.NewConsumers = consumers.Describe(c)
 	s.Problems = append(s.Problems, newConsumerProblems(s.NewConsumers, in.Clock.Now())...)
 	s.Problems = append(s.Problems, removedConsumerProblems(consumers.Removed(c))...)

@@ -50,6 +50,8 @@ const (
 	longestDelay = 2 * time.Second
 	// activeFor is how long a kind of work counts as running after it was due.
 	activeFor = time.Second
+	// listedAfter is how long it must have been running before a Report lists it.
+	listedAfter = 2 * time.Second
 
 	// Calls count as waiting if their mean wait for an event loop exceeds longWait, or if a sync of the log takes both
 	// longSync and twice its usual time.
@@ -76,9 +78,11 @@ type Policy struct {
 	usualSync    time.Duration
 	withoutCalls int // samples in a row
 	accounts     [kinds]account
+	cpu, disk    strain
 }
 
 type account struct {
+	since int64 // when it has begun to run
 	due   int64 // when the next piece may begin
 	spent time.Duration
 }
@@ -87,6 +91,8 @@ type account struct {
 func (p *Policy) Observe(s Sample) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.cpu.observe(s.HadCalls, s.Wait, overloadWait)
+	p.disk.observe(s.HadCalls, s.Sync, overloadSync)
 	p.usualSync = cmp.Or(p.usualSync, s.Sync)
 	slowDisk := s.Sync > max(longSync, 2*p.usualSync)
 	if s.Sync > 0 {
@@ -124,6 +130,9 @@ func (p *Policy) Charge(w Work, now int64, took time.Duration) {
 		}
 	}
 	share, a := p.shareLocked()*works[w].weight/weights, &p.accounts[w]
+	if began := now - int64(took); !a.isActive(began) {
+		a.since = began
+	}
 	a.due = min(max(a.due, now-int64(took))+int64(float64(took)/share), now+int64(longestDelay))
 	a.spent += took
 }
@@ -142,17 +151,26 @@ func (p *Policy) Delay(w Work, now int64) time.Duration {
 
 // A Report is the state of a Policy, for operators.
 type Report struct {
-	Share float64              // how many pieces of work may run at a time, from 0.1 to 1,024
-	Spent [kinds]time.Duration // by Work, since the start
+	Share    float64              // how many pieces of work may run at a time, from 0.1 to 1,024
+	Spent    [kinds]time.Duration // by Work, since the start
+	Running  []Work               // for 2 s or more, including their waits for the budget
+	Overload Overload
 }
 
+// GivesWay reports whether calls have cut the budget so far that even a single loop of work has to pause.
+func (r *Report) GivesWay() bool { return r.Share < 1 }
+
 // Report returns the present state.
-func (p *Policy) Report() Report {
+func (p *Policy) Report(now int64) Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := Report{Share: p.shareLocked()}
+	r := Report{Share: p.shareLocked(), Overload: Overload{Wait: p.cpu.lasting(), Sync: p.disk.lasting()}}
 	for w := range kinds {
-		r.Spent[w] = p.accounts[w].spent
+		a := &p.accounts[w]
+		r.Spent[w] = a.spent
+		if a.isActive(now) && min(now, a.due)-a.since >= int64(listedAfter) {
+			r.Running = append(r.Running, w)
+		}
 	}
 	return r
 }

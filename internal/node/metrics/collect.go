@@ -176,7 +176,7 @@ var (
 )
 
 func collectBudget(b *budget.Budget, to chan<- prometheus.Metric) {
-	r := b.Policy.Report()
+	r := b.Policy.Report(b.Exec.Monotonic())
 	to <- gauge(backgroundBudget, r.Share)
 	for w, spent := range r.Spent {
 		work := budget.Work(w).String()

@@ -1,16 +1,36 @@
 package engine
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/budget"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 )
 
 // Budget returns the node's budget for background work. It follows how long calls wait for the event loops and for the
 // log.
 func (h *shared) Budget() *budget.Budget { return &h.budget }
+
+// Background describes the background work of a node.
+type Background struct {
+	budget.Report
+	// CatchingUp has the returned nodes that get the entries which they have missed, while that work is Running.
+	CatchingUp []ident.NodeID
+	Remaining  time.Duration // about how long that still takes, 0 if it is not known
+}
+
+// Background reports what this node does besides serving calls.
+func (h *Health) Background() Background {
+	b := Background{Report: h.budget.Policy.Report(h.exec.Monotonic())}
+	if slices.Contains(b.Running, budget.CatchUp) {
+		b.CatchingUp, _ = h.behind.Backlog(h.gone)
+		b.Remaining = h.backlog.Remaining()
+	}
+	return b
+}
 
 // callWaits sums up the waits since the last heartbeat. Only the first call of each iteration is measured.
 type callWaits struct {
@@ -45,4 +65,6 @@ func (h *Health) adaptBudget() {
 	}
 	w.syncs, w.syncing = log.Rounds, log.Busy
 	h.budget.Policy.Observe(s)
+	_, groups := h.behind.Backlog(h.gone)
+	h.backlog.Observe(groups, h.exec.Monotonic())
 }

@@ -46,6 +46,7 @@ type Health struct {
 	waits        cpu.Waits
 	gone         func(node uint64) bool // peers.Gone, bound once for all members
 	behind       liveness.Behind
+	backlog      catchup.Estimate // of behind
 	speed        liveness.Speed
 	reserve      reserve.Reserve
 	restartUntil atomic.Int64 // monotonic; see member.hurryElection

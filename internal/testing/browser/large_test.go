@@ -16,6 +16,10 @@ func TestALargeFleetIsSummarizedByZone(t *testing.T) {
 	node := admintest.New()
 	node.Do(func(n *admintest.Node) {
 		n.Enlarge()
+		n.Fleet.Background = []view.Background{
+			{Node: "n001", Work: []string{"catch_up"}, GivesWay: true, CatchingUp: []string{"n003"}, CatchUpSeconds: 12},
+			{Node: "n004", Work: []string{"backups", "scrubs"}},
+		}
 		n.Balancing.State.Exposure = &view.Exposure{Pairs: 4950, FatalPairs: 400, Percent: 8.08, MeanGroups: 750}
 	})
 	server, err := httpapi.NewServer(node, httpapi.Options{Addr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
@@ -33,6 +37,8 @@ func TestALargeFleetIsSummarizedByZone(t *testing.T) {
 	p.await("the count of healthy nodes", z1+`.innerText.includes('31 healthy')`)
 	p.await("the lost zone", `document.querySelector('.zone.lost').innerText.includes('33 not heard')`)
 	p.await("the exposure", `document.querySelector('.summary').innerText.includes('8.1%')`)
+	const work = `document.querySelector('[data-key="Background work"]').innerText`
+	p.await("the background work", `/gives way to calls\s+n003 \(12 ?s left\)/.test(`+work+`)`)
 	p.run(z1 + `.querySelector('summary').click()`)
 	p.await("all nodes of the zone", names+`.length === 34`)
 	p.run(`location.hash = '#/moves'`)

@@ -25,6 +25,7 @@ export function show(page, answer) {
     status.problems.length > 0 && problems(status.problems),
     top?.answer?.refused?.length > 0 && panel('Refused', top, refused, h('span', { class: 'quiet' }, 'in the last minute')),
     !isLarge(status) && zones(status),
+    status.background?.length > 0 && background(status.background),
     status.links?.length > 0 && network(status.links),
     top?.answer?.slow?.length > 0 && panel('Slow operations', top, slow, h('span', { class: 'quiet' }, 'in the last 2 minutes')),
     top?.answer?.conflicts?.length > 0 && panel('Transaction conflicts', top, conflicts, h('span', { class: 'quiet' }, 'in the last minute')),
@@ -70,6 +71,16 @@ function sparkline() {
   const most = Math.max(...loads.map((l) => l.load), 1);
   const points = loads.map(({ load }, i) => `${((90 * i) / (loads.length - 1)).toFixed(1)},${(19 - (17 * load) / most).toFixed(1)}`);
   return h('svg', { class: 'spark', viewBox: '0 0 90 20', preserveAspectRatio: 'none', role: 'img', 'aria-label': 'calls since this page was opened' }, h('path', { d: points.length > 1 ? `M${points.join('L')}` : '' }));
+}
+
+function background(all) {
+  const left = (b) => b.catch_up_seconds > 0 && ` (${span(b.catch_up_seconds)} left)`;
+  const rows = all.slice(0, 10).map((b) => ({
+    key: b.node,
+    cells: [b.node, b.work.join(', '), b.gives_way ? 'gives way to calls' : 'full speed', b.catching_up ? [b.catching_up.join(', '), left(b)] : ''],
+  }));
+  return panel('Background work', { answer: rows }, () => table(['Node', 'Work', 'Pace', 'Catching up'], rows),
+    rows.length < all.length && h('span', { class: 'quiet' }, `${rows.length} of ${all.length} nodes`));
 }
 
 const linkTones = { ok: 'ok', recovering: 'warn', lossy: 'warn' };

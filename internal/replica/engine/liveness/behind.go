@@ -96,6 +96,20 @@ func (b *Behind) Returned(gone func(node uint64) bool) map[uint64][]ident.GroupI
 	return out
 }
 
+// Backlog returns the nodes that are no longer gone and still lack entries, in ascending order, and the number of their
+// groups. Its time does not depend on that number.
+func (b *Behind) Backlog(gone func(node uint64) bool) (nodes []ident.NodeID, groups int) {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	for node, count := range b.count {
+		if !gone(node) {
+			nodes, groups = append(nodes, ident.NodeID(node)), groups+count
+		}
+	}
+	slices.Sort(nodes)
+	return nodes, groups
+}
+
 // Lacking returns the groups that fell asleep without a node, in ascending order.
 func (b *Behind) Lacking(node uint64) []ident.GroupID {
 	b.mu.RLock()
