@@ -17,7 +17,9 @@ func TestStatusShowsBackgroundWork(t *testing.T) {
 		}
 	})
 	_, out, _ := s.run("status")
-	for _, row := range []string{`n1\s+catch_up, scrubs\s+gives way to calls\s+n3 \(1m12s left\)`, `n2\s+backups\s+full speed`} {
+	for _, row := range []string{
+		`n1\s+catch_up, scrubs\s+gives way to calls\s+n3 \(1m12s left\)`, `n2\s+backups\s+full speed`,
+	} {
 		if !regexp.MustCompile(row).MatchString(out) {
 			t.Errorf("status does not show %q:\n%s", row, out)
 		}

@@ -69,8 +69,8 @@ func (x *indexer) run() {
 	}
 }
 
-// fetch finds the indexes of some records, and brings them into the CPU's cache. The misses of such short loops overlap,
-// while those between the locks of apply would come one by one.
+// fetch finds the indexes of some records, and brings them into the CPU's cache. The misses of such short loops
+// overlap, while those between the locks of apply would come one by one.
 func (x *indexer) fetch(records []foundRecord) {
 	for i := range records {
 		records[i].ml = x.found.find(records[i].member)
