@@ -45,9 +45,9 @@ func (s *succession) answered(by ident.NodeID, request, answer []byte) {
 	}
 }
 
-// checkSuccession acts once, in the step in which a process takes over leaderships. It passes on the first term of each
-// group that the process leads then, and has a right to. If the process leads any other first term of a predecessor,
-// now or later, leadsFirst reports that.
+// checkSuccession acts once, in the step in which a process takes over leaderships. It checks and passes on the first
+// term of each listed group that the process leads then. If the process leads any other first term of a predecessor,
+// leadsFirst reports that.
 func (n *node) checkSuccession() {
 	s := &n.succession
 	if len(s.confirmed) == 0 || n.host.Reports.MemberCounts().LedOn == 0 {
@@ -57,11 +57,15 @@ func (n *node) checkSuccession() {
 	for _, led := range list.Led {
 		g := n.w.groupOf(led.Group)
 		info, _ := n.host.Directory.Info(led.Group)
-		keeps := info.Role == consensus.Leader && info.Term == 1
-		if g != nil && keeps && g.mayPassTo(n, list.Boot, led) {
-			g.firstBoot = n.boot
-			n.w.result.Counts[keptFirstTerms]++
+		if g == nil || info.Role != consensus.Leader || info.Term != 1 {
+			continue
 		}
+		if !g.mayPassTo(n, list.Boot, led) {
+			n.w.violate(Elected, "group %d: node %d keeps the first term of boot %d in boot %d without a right to it",
+				g.id, n.id, g.firstBoot, n.boot)
+		}
+		g.firstBoot = n.boot
+		n.w.result.Counts[keptFirstTerms]++
 	}
 	s.confirmed = nil
 }
