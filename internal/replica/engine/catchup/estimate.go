@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// An Estimate tells how long a backlog will take, at the mean speed since it was largest. Any goroutine may use it.
+// An Estimate tells how long a backlog will take, at the mean speed since it began. Any goroutine may use it.
 type Estimate struct {
 	mu          sync.Mutex
 	first, left int
@@ -16,7 +16,7 @@ type Estimate struct {
 func (e *Estimate) Observe(left int, now int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if left == 0 || left > e.first {
+	if left > min(e.first, 2*e.left) { // it is a new one, even if a few groups of the last one were left
 		e.first, e.began = left, now
 	}
 	e.left, e.asOf = left, now
