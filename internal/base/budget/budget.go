@@ -28,7 +28,12 @@ func (b *Budget) Do(ctx context.Context, w Work, piece func() error) error {
 			return err
 		}
 	}
-	defer b.Charge(w, b.Exec.Monotonic())
+	began := b.Exec.Monotonic()
+	b.Policy.noteOpen(w, began, 1)
+	defer func() {
+		b.Charge(w, began)
+		b.Policy.noteOpen(w, began, -1)
+	}()
 	return piece()
 }
 

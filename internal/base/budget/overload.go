@@ -19,20 +19,31 @@ const (
 	overloadScore = 150
 	relief        = 4
 	slack         = 10 * relief
+
+	// longestSpan keeps a single pause of the process from counting as an overload.
+	longestSpan = 5 * time.Second
 )
 
 // A strain tells a lasting delay from a brief one.
 type strain struct {
 	score int
-	delay time.Duration // of the last sample in which it was long
+	delay time.Duration // the last long one
+	// A delay is measured when it ends, so the samples between two long ones have none. They count as bad for this long.
+	spans time.Duration
 }
 
-func (s *strain) observe(hadCalls bool, delay, limit time.Duration) {
-	if hadCalls && delay > limit {
-		s.score, s.delay = min(s.score+1, overloadScore+slack), delay
-	} else {
-		s.score = max(s.score-relief, 0)
+// observe takes a delay of 0 if none has ended since the last sample.
+func (s *strain) observe(delay, limit time.Duration) {
+	switch {
+	case delay > limit:
+		s.delay, s.spans = delay, min(2*delay, longestSpan)
+	case delay == 0 && s.spans > 0:
+		s.spans -= sampleEvery
+	default:
+		s.score, s.spans = max(s.score-relief, 0), 0
+		return
 	}
+	s.score = min(s.score+1, overloadScore+slack)
 }
 
 // lasting returns the delay if it has lasted, and otherwise 0.

@@ -50,8 +50,6 @@ const (
 	longestDelay = 2 * time.Second
 	// activeFor is how long a kind of work counts as running after it was due.
 	activeFor = time.Second
-	// listedAfter is how long it must have been running before a Report lists it.
-	listedAfter = 2 * time.Second
 
 	// Calls count as waiting if their mean wait for an event loop exceeds longWait, or if a sync of the log takes both
 	// longSync and twice its usual time.
@@ -62,6 +60,8 @@ const (
 	// syncMemory is over how many samples the usual time of a sync is averaged.
 	syncMemory = 300
 )
+
+const sampleEvery = 200 * time.Millisecond
 
 // A Sample describes the calls since the last one. Take about five a second.
 type Sample struct {
@@ -82,17 +82,15 @@ type Policy struct {
 }
 
 type account struct {
-	since int64 // when it has begun to run
-	due   int64 // when the next piece may begin
-	spent time.Duration
+	streak streak
+	due    int64 // when the next piece may begin
+	spent  time.Duration
 }
 
 // Observe adapts the budget to a sample.
 func (p *Policy) Observe(s Sample) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cpu.observe(s.HadCalls, s.Wait, overloadWait)
-	p.disk.observe(s.HadCalls, s.Sync, overloadSync)
 	p.usualSync = cmp.Or(p.usualSync, s.Sync)
 	slowDisk := s.Sync > max(longSync, 2*p.usualSync)
 	if s.Sync > 0 {
@@ -101,6 +99,11 @@ func (p *Policy) Observe(s Sample) {
 	if p.withoutCalls++; s.HadCalls {
 		p.withoutCalls = 0
 	}
+	p.cpu.observe(s.Wait, overloadWait)
+	if time.Duration(p.withoutCalls)*sampleEvery > s.Sync+activeFor { // no call has waited for this sync
+		s.Sync = 0
+	}
+	p.disk.observe(s.Sync, overloadSync)
 	switch share := p.shareLocked(); {
 	case !s.HadCalls && p.withoutCalls < idleSamples:
 	case !s.HadCalls:
@@ -130,11 +133,18 @@ func (p *Policy) Charge(w Work, now int64, took time.Duration) {
 		}
 	}
 	share, a := p.shareLocked()*works[w].weight/weights, &p.accounts[w]
-	if began := now - int64(took); !a.isActive(began) {
-		a.since = began
-	}
 	a.due = min(max(a.due, now-int64(took))+int64(float64(took)/share), now+int64(longestDelay))
 	a.spent += took
+	a.streak.extend(now-int64(took), max(now, a.due))
+}
+
+// noteOpen records that a piece begins, by 1, or ends, by -1. Only a Report needs that.
+func (p *Policy) noteOpen(w Work, now int64, by int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := &p.accounts[w].streak
+	s.extend(now, now)
+	s.open += by
 }
 
 func (a *account) isActive(now int64) bool { return a.spent > 0 && now < a.due+int64(activeFor) }
@@ -168,7 +178,7 @@ func (p *Policy) Report(now int64) Report {
 	for w := range kinds {
 		a := &p.accounts[w]
 		r.Spent[w] = a.spent
-		if a.isActive(now) && min(now, a.due)-a.since >= int64(listedAfter) {
+		if a.streak.isListed(now) {
 			r.Running = append(r.Running, w)
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"time"
 )
 
-const sampleEvery = 200 * time.Millisecond
-
 var (
 	idle     = Sample{}
 	calm     = Sample{HadCalls: true, Wait: longWait / 4, Sync: time.Millisecond}

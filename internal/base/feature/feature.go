@@ -32,7 +32,7 @@ const (
 	Release9 = 9
 	// Newest is the newest version that this program knows.
 	Newest = Release9
-	// OldestAccepted is the version that every node knows beside which this program runs.
+	// OldestAccepted is the least version that every other node of the fleet must know.
 	OldestAccepted = Release8
 )
 

@@ -18,14 +18,15 @@ func (m *member) nextRules() uint8 {
 	if now >= known {
 		return 0
 	}
-	if h.followsCatalog() && !m.spec.Group.IsCatalog() {
+	follows := h.followsCatalog() // once, since other goroutines change it
+	if follows && !m.spec.Group.IsCatalog() {
 		known = min(known, h.fleetRules()) // all nodes have said that they know these, also those that are not heard now
 	} else {
 		for _, node := range routes.Others(m.core.Configuration(), h.node) {
 			known = min(known, h.Health.peers.Of(node).Rules)
 		}
 	}
-	if h.config.Fleet != nil && !h.followsCatalog() { // the node is between two copies of the catalog
+	if h.config.Fleet != nil && !follows { // the node is between two copies of the catalog
 		known = min(known, feature.OldestAccepted) // nodes without a member of this group may know no more
 	}
 	if m.spec.Group.IsCatalog() { // all nodes will follow it, and a catalog that was recovered has only one member at first

@@ -216,10 +216,7 @@ type recovery struct {
 }
 
 func (r *recovery) run(cp checkpoint, numbers []uint64) error {
-	r.indexer = startIndexer(r.members, &r.found)
-	err := r.readSegments(cp, numbers)
-	r.indexer.finish()
-	if err != nil {
+	if err := r.readSegments(cp, numbers); err != nil {
 		return err
 	}
 	var broken *memberLog
@@ -235,6 +232,8 @@ func (r *recovery) run(cp checkpoint, numbers []uint64) error {
 }
 
 func (r *recovery) readSegments(cp checkpoint, numbers []uint64) error {
+	r.indexer = startIndexer(r.members, &r.found)
+	defer r.indexer.finish()
 	if len(numbers) == 0 || numbers[0] != cp.first {
 		return corrupt(r.dir, cp.first, -1, "segment is missing: the log begins there")
 	}
