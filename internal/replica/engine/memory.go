@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"cmp"
+
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
@@ -78,18 +80,19 @@ func (l *eventLoop) pickToLeave() *member {
 	var first, firstNeeded *member
 	for range min(sample, scheduleOf(l).Len()) {
 		l.hand = (l.hand + stride) % scheduleOf(l).Len()
-		switch m := scheduleOf(l).At(l.hand); {
-		case first != nil && !m.stay.leavesBefore(m, first), !m.stay.mayLeaveEarly(m):
-		case m.staysForTrials() == 0:
+		m := scheduleOf(l).At(l.hand)
+		if first != nil && !m.stay.leavesBefore(m, first) || !m.stay.mayLeaveEarly(m) {
+			continue
+		}
+		switch wait := m.staysForTrials(); {
+		case wait == 0:
 			first = m
+		case l.host.memory.SparesForTrials(m.spec.Group, m.stay.bytes, l.now(), l.now()+int64(wait)):
 		case firstNeeded == nil || m.stay.leavesBefore(m, firstNeeded):
 			firstNeeded = m
 		}
 	}
-	if first == nil && firstNeeded != nil && !l.host.memory.HasRoomForTrials() {
-		return firstNeeded
-	}
-	return first
+	return cmp.Or(first, firstNeeded)
 }
 
 func (r *residence) leavesBefore(m *member, other *member) bool {

@@ -57,6 +57,19 @@ func TestALeaderStaysLoadedUntilAFunctionHasCheckedIt(t *testing.T) {
 	}
 }
 
+func TestOtherMembersThatExceedTheLimitDoNotUnloadTheLeaderOfAFunction(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newCrampedObject(t)
+		o.host(1).loops[0].bytes.Add(2 * residency.TrialExcess) // like members that must stay for their effects
+		check := o.tryGet(g1)
+		time.Sleep(attempt.KeepTime / 10)
+		if answer := o.sendTrial(g1, check); answer.Status != typedef.Answered {
+			t.Errorf("the leader has forgotten the trial: %+v", answer)
+		}
+		o.awaitUnloaded(g1, 1, 2, 3)
+	})
+}
+
 func TestAbandonedFunctionsKeepFewLeadersLoadedAndNotForGood(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d := group.DefineObject("tally", func() *int { return new(int) })

@@ -151,6 +151,7 @@ func (l *eventLoop) unload(m *member) {
 // unloadDespiteTrials is unload without regard for transaction functions, which may then have to run again.
 func (l *eventLoop) unloadDespiteTrials(m *member) {
 	h, after := l.host, m.unloadAfter()
+	h.memory.StopSparing(m.spec.Group)
 	if after == 0 || m.stay.used.Swap(false) || !m.idle() || m.log.keepsLog(m) {
 		l.putOff(m, liveness.Asleep, after)
 		return

@@ -42,6 +42,8 @@ type Memory struct {
 	counted     atomics.Pointer[usage]
 
 	visited atomics.Pointer[[]string] // see ExpectVisits
+
+	spared spared
 }
 
 const (
@@ -103,9 +105,6 @@ func (b *Memory) Exceeds(quarters int64) bool { return b.Limit > 0 && b.beyond(b
 func (b *Memory) Crowded() bool {
 	return b.critical.Load() || b.Excess() > max(b.bound()/8, LeastExcess/2)
 }
-
-// HasRoomForTrials reports whether the leaders that transaction functions still need may all stay in memory.
-func (b *Memory) HasRoomForTrials() bool { return !b.critical.Load() && b.Excess() <= TrialExcess }
 
 // RefusesLoads reports whether memory is too short for another member. Members that cannot be unloaded are no reason, unless the process is in danger:
 // they might keep the others on disk for good.
