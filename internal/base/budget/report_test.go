@@ -75,7 +75,8 @@ func TestAnOverloadShowsThroughEmptySamples(t *testing.T) {
 	}
 	n := newNode(time.Millisecond)
 	n.run(sampleEvery, Sample{HadCalls: true, Wait: time.Hour})
-	if n.run(40*time.Second, idle); n.Report(n.now).Overload != (Overload{}) {
+	n.run(40*time.Second, idle)
+	if n.Report(n.now).Overload != (Overload{}) {
 		t.Error("one pause of the process counts as an overload")
 	}
 }
