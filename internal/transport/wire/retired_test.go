@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
@@ -49,7 +50,15 @@ func TestBothSidesKnowAllRetiredGroupsBeforeTheFirstCall(t *testing.T) {
 		b, here, there := new(book), &letters{all: []byte(c.dialer)}, &letters{all: []byte(c.acceptor)}
 		one := open(t, b, 1, newRecorder(), func(c *Config) { c.Retired = here })
 		open(t, b, 2, answersWithList{newRecorder(), there}, func(c *Config) { c.Retired = there })
-		answer, err := one.Call(soon(t), 2, []byte("list"))
+		var answer []byte
+		failed := make(chan error, 1)
+		there.mu.Lock() // holds up the handshake until the call is waiting for it
+		one.CallAsync(2, []byte("list"), time.Now().Add(time.Minute), func(reply []byte, err error) {
+			answer = slices.Clone(reply)
+			failed <- err
+		})
+		there.mu.Unlock()
+		err := <-failed
 		if c.dialer != c.want { // one of the groups that it has heard of may have made this call
 			wantErr(t, err, ErrNotSent)
 			until(t, "a later call succeeds", func() bool {
