@@ -50,7 +50,7 @@ func (s *succession) answered(by ident.NodeID, request, answer []byte) {
 // leadsFirst reports that.
 func (n *node) checkSuccession() {
 	s := &n.succession
-	if len(s.confirmed) == 0 || n.host.Reports.MemberCounts().LedOn == 0 {
+	if len(s.confirmed) == 0 || n.host == nil || n.host.Reports.MemberCounts().LedOn == 0 {
 		return
 	}
 	list := tenure.Load(n.disk.store.Store) // bypasses the faults of the disk
