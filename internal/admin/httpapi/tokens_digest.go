@@ -18,7 +18,7 @@ func digestOf(tokens []*caller) []byte {
 	lines := make([]string, len(tokens))
 	for i, c := range tokens {
 		lines[i] = fmt.Sprintf("%q %x %t %t %q %q", c.name, c.sum, c.all, c.state, slices.Sorted(slices.Values(c.Types)), c.Prefix)
-		if c.edit { // other tokens keep the digest that release 4 gives them
+		if c.edit { // other tokens keep the digest that release 8 gives them
 			lines[i] += " " + roleEdit
 		}
 	}

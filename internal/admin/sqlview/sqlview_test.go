@@ -2,7 +2,6 @@ package sqlview
 
 import (
 	"bytes"
-	"context"
 	"database/sql"
 	"encoding/json"
 	"fmt"
@@ -143,39 +142,6 @@ func TestAnExportWarnsIfNullLosesAValue(t *testing.T) {
 		if strings.Contains(notes, "--raw-values") != test.warns {
 			t.Errorf("%+v gives %q", test.row, notes)
 		}
-	}
-}
-
-type recordingSink struct{ edits []relation.Edit }
-
-func (r *recordingSink) Edit(_ context.Context, e relation.Edit) (outcomes []relation.Outcome, _ error) {
-	r.edits = append(r.edits, e)
-	for _, c := range e.Changes {
-		outcomes = append(outcomes, relation.Outcome{Unchanged: len(c.Object)})
-	}
-	return outcomes, nil
-}
-
-func TestAChangeWithoutPromotedColumnsIsThatOfRelease5(t *testing.T) {
-	table, c := tableOf[values](t)
-	cells := func(given string) (b []byte) {
-		for _, column := range table.Columns {
-			b = map[bool]relation.Value{false: relation.Absent}[column.Name == given].Append(b)
-		}
-		return b
-	}
-	var sink recordingSink
-	changes := []relation.Change{{Object: "a", Rows: 1, Cells: cells("id")}, {Object: "bb", Rows: 1, Cells: cells("text")}}
-	outcomes, err := Sink{&sink}.Edit(t.Context(), relation.Edit{Table: *table, Changes: changes})
-	if err != nil || len(sink.edits) != 2 || outcomes[0].Unchanged != 1 || outcomes[1].Unchanged != 2 {
-		t.Fatal(outcomes, sink.edits, err)
-	}
-	got, want := sink.edits[0].Table.Plain().Columns, c.Columns(reflect.TypeFor[values]())
-	for i := range want {
-		want[i].Name = table.Columns[i].Name
-	}
-	if !reflect.DeepEqual(got, want) || len(sink.edits[0].Changes[0].Cells) != len(want) {
-		t.Errorf("the columns are %v, want %v", got, want)
 	}
 }
 

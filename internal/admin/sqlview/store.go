@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
@@ -174,7 +173,7 @@ func Lacks(t *relation.Table, cells []relation.Value, column int) bool {
 	return byFields == (column != whole)
 }
 
-// A Sink takes edits of the results of Tables. It sends promoted columns only with the changes that use them, because a leader of release 5 refuses them.
+// A Sink takes edits of the results of Tables, and passes them on with the columns that the nodes know.
 type Sink struct{ To relation.Sink }
 
 // Edit implements relation.Sink.
@@ -184,51 +183,5 @@ func (s Sink) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, er
 	for i := range shown.Columns {
 		e.Table.Columns[i] = Sent(&shown, i)
 	}
-	first := slices.IndexFunc(shown.Columns, func(c relation.Column) bool { return c.Promoted() })
-	if first < 0 {
-		return s.To.Edit(ctx, e)
-	}
-	const without, with = 0, 1
-	edits, positions := [2]relation.Edit{e, e}, [2][]int{}
-	edits[without].Table.Columns, edits[without].Changes, edits[with].Changes = e.Table.Columns[:first], nil, nil
-	for i, change := range e.Changes {
-		kind := with
-		if cells, unused := withoutPromoted(change, len(shown.Columns), first); unused {
-			kind, change.Cells = without, cells
-		}
-		edits[kind].Changes, positions[kind] = append(edits[kind].Changes, change), append(positions[kind], i)
-	}
-	outcomes := make([]relation.Outcome, len(e.Changes))
-	for kind, edit := range edits {
-		if len(edit.Changes) == 0 {
-			continue
-		}
-		some, err := s.To.Edit(ctx, edit)
-		if err != nil {
-			return nil, err
-		}
-		if len(some) != len(edit.Changes) {
-			return nil, fmt.Errorf("the node has answered %d changes with %d outcomes", len(edit.Changes), len(some))
-		}
-		for i, outcome := range some {
-			outcomes[positions[kind][i]] = outcome
-		}
-	}
-	return outcomes, nil
-}
-
-// withoutPromoted returns the cells of the first columns if all others are absent.
-func withoutPromoted(c relation.Change, columns, first int) (cells []byte, unused bool) {
-	row := make([]relation.Value, columns)
-	for range c.Rows {
-		var err error
-		c.Cells, err = relation.ReadRow(row, c.Cells)
-		if err != nil || slices.ContainsFunc(row[first:], func(v relation.Value) bool { return v.Class != relation.AbsentClass }) {
-			return nil, false
-		}
-		for _, v := range row[:first] {
-			cells = v.Append(cells)
-		}
-	}
-	return cells, true
+	return s.To.Edit(ctx, e)
 }

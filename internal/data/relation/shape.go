@@ -56,7 +56,7 @@ func (c *Column) Promoted() bool { return strings.Contains(c.Field, PathSeparato
 // Path returns the stored names that lead to the column's field.
 func (c *Column) Path() []string { return strings.Split(c.Field, PathSeparator) }
 
-// Plain returns the table without the details that only a schema has. Nodes of release 5 refuse a request that contains them.
+// Plain returns the table without the details that only a schema has. Requests do not carry them.
 func (t Table) Plain() Table {
 	t.Shapes, t.Version, t.Columns = nil, 0, slices.Clone(t.Columns)
 	for i := range t.Columns {

@@ -26,7 +26,7 @@ var (
 	ErrInterrupted error = interruptedError{}
 )
 
-// interruptedError travels as ErrRelayFailed, which is the only ErrNoAnswer that release 6 has a code for.
+// interruptedError travels as ErrRelayFailed, which is the only ErrNoAnswer that has a code on the wire.
 type interruptedError struct{}
 
 func (interruptedError) Error() string { return "the node stopped before it could answer" }
