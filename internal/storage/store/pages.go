@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"os"
+
+	"github.com/edsrzf/mmap-go"
 )
 
 // bbolt does not check the pages of its file. If a damaged page hides a member's record, the
@@ -37,7 +40,7 @@ type pageChecker struct {
 }
 
 // checkPages checks the database as the last transaction left it.
-func checkPages(file io.ReaderAt, fileSize int64, pageSize int, lastTransaction int) {
+func checkPages(file *os.File, fileSize int64, pageSize int, lastTransaction int) {
 	c := pageChecker{file: file, pageSize: uint64(pageSize)}
 	meta := c.read(uint64(lastTransaction%2), 1)[pageHeader:]
 	root, freelist, end := native.Uint64(meta[16:]), native.Uint64(meta[32:]), native.Uint64(meta[40:])
@@ -46,7 +49,8 @@ func checkPages(file io.ReaderAt, fileSize int64, pageSize int, lastTransaction 
 	}
 	c.seen = make([]bool, end)
 	c.seen[0], c.seen[1] = true, true // the meta pages
-	c.findLeaves()
+	c.leafAt = make([]uint32, end)
+	c.findLeaves(file)
 	c.tree(root, nil, nil)
 	c.freelist(freelist)
 	for id, seen := range c.seen {
@@ -74,25 +78,27 @@ func (c *pageChecker) read(id, pages uint64) []byte {
 // keyRange has the first and the last key of a sound leaf of members or of their snapshots.
 type keyRange struct{ first, last [keyBytes]byte }
 
-// findLeaves reads the file from its beginning to its end, and notes the pages that look like such leaves. Nearly all are. In the order of the tree,
-// each would take a read of its own, and a disk that has just started would need minutes for those of a million members.
-func (c *pageChecker) findLeaves() {
-	const atOnce = 64
-	end := uint64(len(c.seen))
-	c.leafAt = make([]uint32, end)
-	b := make([]byte, min(atOnce, end)*c.pageSize)
-	for from := uint64(0); from < end; from += atOnce {
-		count := min(atOnce, end-from)
-		if _, err := c.file.ReadAt(b[:count*c.pageSize], int64(from*c.pageSize)); err != nil {
-			continue // it may concern a free page. tree reads the others
-		}
-		for i := range count {
-			if keys, ok := plainLeaf(from+i, b[i*c.pageSize:][:c.pageSize]); ok {
+// findLeaves goes through the file from its beginning to its end, and notes the pages that look like such leaves.
+// Nearly all are. In the order of the tree, each would take a read of its own, and a disk that has just started would
+// need minutes for those of a million members. It maps the file, because it needs only a few bytes of each page.
+//
+// An error only ends this search, since it may concern a free page. tree reads the pages that are left.
+func (c *pageChecker) findLeaves(file *os.File) {
+	mapped, err := mmap.MapRegion(file, len(c.seen)*int(c.pageSize), mmap.RDONLY, 0, 0)
+	if err != nil {
+		return
+	}
+	defer mapped.Unmap()
+	_ = guard(func() error {
+		for id := range uint64(len(c.seen)) {
+			keys, ok := plainLeaf(id, mapped[id*c.pageSize:][:c.pageSize])
+			if ok {
 				c.leaves = append(c.leaves, keys)
-				c.leafAt[from+i] = uint32(len(c.leaves))
+				c.leafAt[id] = uint32(len(c.leaves))
 			}
 		}
-	}
+		return nil
+	})
 }
 
 // plainLeaf reports whether a page is a sound leaf without overflow and buckets, whose keys all have keyBytes.

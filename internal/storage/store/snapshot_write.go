@@ -293,6 +293,7 @@ func (d *disk) record(h *header, body []byte, done func(old *header, err error))
 	d.commits.submit(len(value), h.Patient, func(tx *bbolt.Tx) error {
 		old = header{}
 		bucket := tx.Bucket(bucketSnapshots)
+		bucket.FillPercent = 0.9            // no key comes between two others, and most states grow much only at first
 		if b := bucket.Get(key); b == nil { // else the member has a record: both are deleted together
 			if tx.Bucket(bucketMembers).Get(key) == nil {
 				return refused{errNoRecord}

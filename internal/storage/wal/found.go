@@ -11,7 +11,7 @@ type foundLogs struct {
 }
 
 const (
-	groupsInPage = 64
+	groupsInPage = 256
 	logsInArray  = 128
 )
 
@@ -20,17 +20,21 @@ type foundLog struct {
 	firstExtents [2]extent
 }
 
-// find returns the index of a member, which is empty at first.
-func (f *foundLogs) find(m Member) *memberLog {
+// slot returns where the index of a group's first member is kept. It does not read that memory.
+func (f *foundLogs) slot(group uint64) **memberLog {
 	if f.pages == nil {
 		f.pages, f.others = make(map[uint64]*[groupsInPage]*memberLog), make(map[Member]*memberLog)
 	}
-	page := f.pages[m.Group/groupsInPage]
+	page := f.pages[group/groupsInPage]
 	if page == nil {
 		page = new([groupsInPage]*memberLog)
-		f.pages[m.Group/groupsInPage] = page
+		f.pages[group/groupsInPage] = page
 	}
-	first := &page[m.Group%groupsInPage]
+	return &page[group%groupsInPage]
+}
+
+// find returns the index of a member, which is empty at first. first is the slot of its group.
+func (f *foundLogs) find(m Member, first **memberLog) *memberLog {
 	if *first == nil {
 		*first = f.add(m)
 	}

@@ -72,13 +72,22 @@ func (x *indexer) run() {
 // fetch finds the indexes of some records, and brings them into the CPU's cache. The misses of such short loops
 // overlap, while those between the locks of apply would come one by one.
 func (x *indexer) fetch(records []foundRecord) {
+	var slots [fetchedAtOnce]**memberLog
 	for i := range records {
-		records[i].ml = x.found.find(records[i].member)
+		slots[i] = x.found.slot(records[i].member.Group)
+	}
+	for i := range records {
+		records[i].ml = *slots[i]
 	}
 	var sum uint64
 	for i := range records {
-		ml := records[i].ml
-		if sum += ml.last + uint64(ml.metas); len(ml.extents) > 0 {
+		if ml := records[i].ml; ml != nil {
+			sum += ml.member.ID + ml.last + uint64(ml.metas) + ml.nextLast
+		}
+	}
+	for i := range records {
+		ml := x.found.find(records[i].member, slots[i])
+		if records[i].ml = ml; len(ml.extents) > 0 {
 			sum += ml.extents[len(ml.extents)-1].first
 		}
 	}

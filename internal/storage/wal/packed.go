@@ -2,87 +2,133 @@ package wal
 
 import (
 	"encoding/binary"
-	"maps"
+	"iter"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 // maxPackedExtents limits the time that it takes to unpack an index.
 const maxPackedExtents = 48
 
-// packedLogs has the packed indexes of a shard. It contains no pointers, so the garbage collector never looks into it.
-// New indexes go to the end of one buffer. When that is full, the live ones are copied to another.
+// packedLogs has the packed indexes of a shard, in which the garbage collector finds no pointers to follow. New indexes
+// go to the end of one buffer. When that is full, the live ones are copied to another.
+//
+// A place is 1 more than an offset in the buffer, so 0 means none.
 type packedLogs struct {
-	places  map[Member]packedPlace
-	buffer  []byte // each index follows its length, which has two bytes
-	live    int    // bytes of the buffer
+	places  ident.GroupIndex  // of one member of each group, by numberInShard
+	others  map[Member]uint32 // of further members of a group, which are rare
+	buffer  []byte            // a sequence of packedLog
+	count   int
+	live    int // bytes of the buffer
 	scratch []byte
 }
 
-type packedPlace struct {
-	offset        uint32
-	oldestSegment uint32 // see memberLog.oldestSegment
-}
+// A packedLog has these parts:
+//
+//	its size 2 | oldest segment 4, which is 0 once it was taken | group, varint | member, varint | see memberLog.pack
+type packedLog []byte
 
 const (
-	lengthBytes = 2
-	leastBuffer = 1 << 10
+	packedHeader = 6
+	leastBuffer  = 1 << 10
 )
 
-// at returns an index, which is valid until the next put.
-func (p *packedLogs) at(place packedPlace) []byte {
-	b := p.buffer[place.offset:]
-	return b[lengthBytes:][:binary.LittleEndian.Uint16(b)]
+// oldestSegment is that of the memberLog.
+func (l packedLog) oldestSegment() uint32 { return binary.LittleEndian.Uint32(l[2:]) }
+
+func (l packedLog) split() (m Member, index []byte) {
+	c := cursor{b: l[packedHeader:]}
+	m.Group, m.ID = c.uvarint(), c.uvarint()
+	return m, c.b
+}
+
+func (p *packedLogs) at(place uint32) packedLog {
+	b := p.buffer[place-1:]
+	return b[:binary.LittleEndian.Uint16(b)]
+}
+
+// find returns what is packed of a member, or nil. It is valid until the next put.
+func (p *packedLogs) find(m Member) packedLog {
+	if place := p.places.Get(numberInShard(m)); place != 0 {
+		if found, _ := p.at(place).split(); found == m {
+			return p.at(place)
+		}
+	}
+	if place := p.others[m]; place != 0 {
+		return p.at(place)
+	}
+	return nil
+}
+
+// all yields what is packed, in no order.
+func (p *packedLogs) all() iter.Seq[packedLog] {
+	return func(yield func(packedLog) bool) {
+		for offset := 0; offset < len(p.buffer); {
+			l := p.at(uint32(offset + 1))
+			if offset += len(l); l.oldestSegment() != 0 && !yield(l) {
+				return
+			}
+		}
+	}
 }
 
 // reserve makes room for about so many short indexes in an empty packedLogs.
 func (p *packedLogs) reserve(count int) {
-	const usualBytes = 48
-	p.places, p.buffer = make(map[Member]packedPlace, count), make([]byte, 0, count*usualBytes)
+	const usualBytes = 56
+	p.buffer = make([]byte, 0, count*usualBytes)
 }
 
 // put adds the index of a member that has none here.
 func (p *packedLogs) put(ml *memberLog) {
-	if p.places == nil {
-		p.places = make(map[Member]packedPlace)
+	l := binary.LittleEndian.AppendUint32(append(p.scratch[:0], 0, 0), ml.oldestSegment())
+	l = ml.pack(appendUvarints(l, ml.member.Group, ml.member.ID))
+	binary.LittleEndian.PutUint16(l, uint16(len(l)))
+	if p.scratch = l; len(p.buffer)+len(l) > cap(p.buffer) {
+		p.compact(len(l))
 	}
-	p.scratch = ml.pack(p.scratch[:0])
-	size := lengthBytes + len(p.scratch)
-	if len(p.buffer)+size > cap(p.buffer) {
-		p.compact(size)
-	}
-	p.places[ml.member] = packedPlace{p.add(p.scratch), ml.oldestSegment()}
-	p.live += size
+	p.add(ml.member, l)
 }
 
-func (p *packedLogs) add(index []byte) (offset uint32) {
-	offset = uint32(len(p.buffer))
-	p.buffer = append(binary.LittleEndian.AppendUint16(p.buffer, uint16(len(index))), index...)
-	return offset
+func (p *packedLogs) add(m Member, l packedLog) {
+	place := uint32(len(p.buffer) + 1)
+	p.buffer, p.count, p.live = append(p.buffer, l...), p.count+1, p.live+len(l)
+	if p.places.Get(numberInShard(m)) == 0 {
+		p.places.Set(numberInShard(m), place)
+		return
+	}
+	if p.others == nil {
+		p.others = make(map[Member]uint32)
+	}
+	p.others[m] = place
 }
 
-// take removes the index of a member, and returns it as at does, or nil.
+// take removes the index of a member, and returns it, or nil. It is valid until the next put.
 func (p *packedLogs) take(m Member) []byte {
-	place, found := p.places[m]
-	if !found {
+	l := p.find(m)
+	if l == nil {
 		return nil
 	}
-	index := p.at(place)
-	delete(p.places, m)
-	p.live -= lengthBytes + len(index)
+	if p.others[m] != 0 {
+		delete(p.others, m)
+	} else {
+		p.places.Set(numberInShard(m), 0)
+	}
+	binary.LittleEndian.PutUint32(l[2:], 0)
+	p.count, p.live = p.count-1, p.live-len(l)
 	if cap(p.buffer) > 4*max(p.live, leastBuffer) {
-		smaller := make(map[Member]packedPlace, len(p.places)) // a map never gets smaller
-		maps.Copy(smaller, p.places)
-		p.places = smaller
 		p.compact(0)
 	}
+	_, index := l.split()
 	return index
 }
 
 // compact copies the live indexes to a new buffer that has room for half as many again, and for some more bytes.
 func (p *packedLogs) compact(more int) {
-	former := packedLogs{buffer: p.buffer}
-	p.buffer = make([]byte, 0, max(leastBuffer, p.live*3/2+more))
-	for m, place := range p.places {
-		p.places[m] = packedPlace{p.add(former.at(place)), place.oldestSegment}
+	former := *p
+	*p = packedLogs{buffer: make([]byte, 0, max(leastBuffer, former.live*3/2+more)), scratch: former.scratch}
+	for l := range former.all() {
+		m, _ := l.split()
+		p.add(m, l)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 // A table has the index of each member. It has shards, so that event loops rarely wait for each other.
@@ -12,7 +13,7 @@ import (
 // A node may have a million short logs, of which few are in use. So an index that nobody has used for a while is
 // packed into a few bytes, and its next use unpacks it. A *memberLog is therefore valid only between use and unuse.
 type table struct {
-	shards [64]shard
+	shards [shardCount]shard
 	count  atomic.Int64  // of the members that exist
 	turn   atomic.Uint32 // see sample
 	// segments has all that an extent can refer to, by ascending number.
@@ -20,6 +21,8 @@ type table struct {
 	// packsAlways lets simulations, which have few members, reach that code.
 	packsAlways bool
 }
+
+const shardCount = 64
 
 type shard struct {
 	mu       sync.Mutex
@@ -40,10 +43,10 @@ func (t *table) init() {
 	}
 }
 
-func (t *table) shard(m Member) *shard {
-	h := (m.Group*0x9e3779b97f4a7c15 + m.ID) * 0xff51afd7ed558ccd
-	return &t.shards[h>>58]
-}
+// Groups go to the shards in turn. So a pass over the groups in their order reads each shard from front to back.
+func (t *table) shard(m Member) *shard { return &t.shards[m.Group%shardCount] }
+
+func numberInShard(m Member) ident.GroupID { return ident.GroupID(m.Group / shardCount) }
 
 // use returns the index of a member, which is empty if the member does not exist. The caller must call unuse.
 func (t *table) use(m Member) *memberLog {
@@ -161,11 +164,12 @@ func (t *table) peek(s *shard, m Member) *memberLog {
 	if ml := s.unpacked[m]; ml != nil {
 		return ml
 	}
-	place, found := s.packed.places[m]
-	if !found {
+	packed := s.packed.find(m)
+	if packed == nil {
 		return nil
 	}
-	s.peeked.unpack(s.packed.at(place), *atomics.Load(&t.segments))
+	_, index := packed.split()
+	s.peeked.unpack(index, *atomics.Load(&t.segments))
 	return &s.peeked
 }
 
@@ -221,8 +225,9 @@ func (t *table) needing(segment uint32) (members []Member) {
 				members = append(members, ml.member)
 			}
 		})
-		for m, at := range s.packed.places {
-			if at.oldestSegment <= segment {
+		for packed := range s.packed.all() {
+			if packed.oldestSegment() <= segment {
+				m, _ := packed.split()
 				members = append(members, m)
 			}
 		}
@@ -244,12 +249,13 @@ func (t *table) sample(enough int, visit func(*memberLog)) {
 		s := &t.shards[i]
 		s.mu.Lock()
 		s.eachUnpacked(visit)
-		for m, at := range s.packed.places {
-			copied.member = m
-			copied.unpack(s.packed.at(at), *atomics.Load(&t.segments))
+		for packed := range s.packed.all() {
+			var index []byte
+			copied.member, index = packed.split()
+			copied.unpack(index, *atomics.Load(&t.segments))
 			visit(&copied)
 		}
-		visited += len(s.unpacked) + len(s.packed.places)
+		visited += len(s.unpacked) + s.packed.count
 		s.mu.Unlock()
 	}
 }

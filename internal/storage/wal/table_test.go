@@ -3,8 +3,10 @@ package wal
 import (
 	"bytes"
 	"encoding/binary"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -86,6 +88,40 @@ func TestTheFirstMarkRaisesTheFormat(t *testing.T) {
 		write(step.mark)
 		if got := format(); got != step.want {
 			t.Errorf("after write %d, the format is %d, want %d", i+1, got, step.want)
+		}
+	}
+}
+
+// Several members of one group may be packed at once, and the buffer is compacted in both directions meanwhile.
+func TestPackedLogsAreLikeAMap(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var packed packedLogs
+	terms := make(map[Member]uint64)
+	for step := range uint64(40_000) {
+		m := Member{Group: shardCount * random.Uint64N(300), ID: random.Uint64N(3)}
+		term, has := terms[m]
+		found := packed.find(m) != nil
+		if found != has {
+			t.Fatalf("step %d: %v is found: %t", step, m, found)
+		}
+		switch growing := step/5000%2 == 0; {
+		case has:
+			var ml memberLog
+			ml.unpack(packed.take(m), nil)
+			if ml.state.Term != term {
+				t.Fatalf("step %d: %v has term %d, want %d", step, m, ml.state.Term, term)
+			}
+			delete(terms, m)
+		case growing:
+			packed.put(&memberLog{member: m, state: State{Term: step}, stateSegment: 1})
+			terms[m] = step
+		}
+		if step%100 != 0 {
+			continue
+		}
+		listed := len(slices.Collect(packed.all()))
+		if listed != len(terms) || packed.count != listed {
+			t.Fatalf("step %d: %d are listed, want %d", step, listed, len(terms))
 		}
 	}
 }
