@@ -115,6 +115,33 @@ func TestLeadersAreUnloadedWhileTheirEffectsWait(t *testing.T) {
 	})
 }
 
+func TestHazard215_AStartLoadsWaitingObjectsAFewAtATime(t *testing.T) {
+	inShop(t, func(s *shop) {
+		s.callAll(s.order)
+		time.Sleep(2 * time.Minute)
+		s.Stop(0, 1, 2)
+		s.must(nil, s.open(0)) // without a quorum, nothing that it loads could leave again
+		time.Sleep(10 * time.Second)
+		started := s.nodes[0].host.Reports.MemberCounts()
+		if started.Bytes > 2<<20 { // those that were in memory may have open entries. All members would need 6 MiB
+			s.t.Errorf("the start has loaded %d KiB of members", started.Bytes>>10)
+		}
+		s.must(nil, s.stop([]int{0}))
+
+		s.Start(0, 1, 2)
+		time.Sleep(2 * time.Minute)
+		s.expectWithinLimit()
+		if pending := s.effects().Total; pending != waitingUsers {
+			s.t.Errorf("%d effects are pending", pending)
+		}
+		s.mailWorks.Store(true)
+		time.Sleep(100 * time.Second) // the longest backoff
+		if left := s.effects().Total; left != 0 || s.mails.Load() != waitingUsers {
+			s.t.Errorf("%d mails were sent, and %d are pending", s.mails.Load(), left)
+		}
+	})
+}
+
 func TestARetryReachesTheEffectsOfUnloadedLeaders(t *testing.T) {
 	inShop(t, func(s *shop) {
 		s.callAll(s.order)

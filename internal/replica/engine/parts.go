@@ -167,7 +167,9 @@ func (h *Host) connect() *Host {
 	h.Lifecycle = Lifecycle{shared: s, health: health, directory: directory, loader: l, maintenance: &h.Maintenance, startsAtOnce: startsAtOnce, startInterval: startInterval}
 	s.judge.Disk = &s.disk
 	h.Lifecycle.Judge = &s.judge
-	h.Lifecycle.resting = resting.Node{ID: s.node, Disk: &s.disk, Peers: &health.peers, Add: s.members.AddUnloaded}
+	h.Lifecycle.resting = resting.Node{
+		ID: s.node, Disk: &s.disk, Peers: &health.peers, Add: s.members.AddUnloaded, DecodeConfig: l.decodeConfig,
+	}
 	h.Reports = Reports{shared: s, clock: clock, health: health, versions: &h.Versions, directory: directory, loader: l}
 	return h
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
-// A logList has the members that a start finds in the log. The records come in the same order, so one that has
-// a log needs no search.
+// A logList has the members that a start finds in the log. The records come in the same order, so hardly any
+// needs a search.
 type logList struct {
 	sorted  []wal.Member
 	claimed []bool
@@ -28,7 +28,8 @@ func newLogList(sorted []wal.Member) *logList {
 func (l *logList) claim(m wal.Member) bool {
 	i, all := l.next, l.sorted
 	found := i < len(all) && all[i] == m
-	if !found {
+	between := (i == 0 || all[i-1].Compare(m) < 0) && (i == len(all) || m.Compare(all[i]) < 0)
+	if !found && !between {
 		i, found = slices.BinarySearchFunc(all, m, wal.Member.Compare)
 	}
 	if l.next = i; found {
@@ -52,7 +53,7 @@ func (l *logList) orphans() (members []wal.Member) {
 // comes first. Its member starts at once, so that its state is read meanwhile. It claims the logs that have a record.
 func (h *Lifecycle) leaveOnDisk(logs *logList) (others []store.MemberRecord, err error) {
 	var newest ident.GroupID
-	w := h.resting.NewResumer(h.hooks, h.config.Deaths)
+	w := h.resting.NewResumer(h.hooks, h.config.Deaths, h.memory.RoomAtStart())
 	h.members.Listing(true, 0)
 	for page, err := range h.store.MemberPages() {
 		for i := 0; i < len(page) && err == nil; i++ {

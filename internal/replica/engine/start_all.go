@@ -26,7 +26,7 @@ type arrival struct {
 // StartAll is Start for many members, of which some may have seeds from other nodes. It returns those that it has left
 // to Start, which deals with what is special about them.
 func (h *Lifecycle) StartAll(specs []Spec, seeds map[ident.GroupID]*resting.Seed) (left []Spec, err error) {
-	trust, hasRoom, followersRest := h.Trust(), h.HasRoom(), h.startsFollowersAsRecords()
+	trust, hasRoom, leaveSoon := h.Trust(), h.HasRoom(), h.newObjectsLeaveSoon()
 	var all []arrival
 	for i := range specs {
 		a := arrival{spec: &specs[i]}
@@ -38,8 +38,8 @@ func (h *Lifecycle) StartAll(specs []Spec, seeds map[ident.GroupID]*resting.Seed
 		case !hasRoom || h.hooks[a.spec.Type] != nil:
 		case !a.spec.IsInitial():
 			a.seed = seeds[a.spec.Group]
-		case followersRest:
-			a.seed = h.resting.FollowerSeed(a.spec, h.appliers.Identity(a.spec))
+		case leaveSoon:
+			a.seed = h.resting.EmptySeed(a.spec, h.appliers.Identity(a.spec))
 		}
 		all = append(all, a)
 	}
@@ -55,8 +55,8 @@ func (h *Lifecycle) StartAll(specs []Spec, seeds map[ident.GroupID]*resting.Seed
 	return left, h.beginAll(all)
 }
 
-// startsFollowersAsRecords reports whether the followers of new objects would soon leave the memory anyway.
-func (h *Lifecycle) startsFollowersAsRecords() bool {
+// newObjectsLeaveSoon reports whether the members of new objects will soon be records anyway.
+func (h *Lifecycle) newObjectsLeaveSoon() bool {
 	v := h.members.View()
 	counts := v.Counts()
 	v.Close()
@@ -114,7 +114,7 @@ func (h *Lifecycle) beginAll(all []arrival) (err error) {
 	for _, a := range all {
 		g, record := a.spec.Group, durable.Record{Spec: *a.spec}
 		switch {
-		case a.seed == nil: // it is durable now that the member exists, so another start is not the first one
+		case a.seed == nil || a.seed.Leads(): // it is durable now, so another start is not the first one
 			err = errors.Join(err, h.start(record, a.spec.FirstLeader(), 0))
 		case h.hooks[a.spec.Type] != nil || !h.resting.List(a.spec, a.seed):
 			err = errors.Join(err, h.start(record, 0, 0))

@@ -52,6 +52,11 @@ var agendaMutants = []Mutant{
 		Why: "the simulator has few groups", CaughtBy: "./internal/replica/engine -run ^TestHazard215_Members",
 	},
 	{
+		Name: "a-postponed-member-is-never-due", Hazard: 215, File: "internal/replica/engine/resting/resume.go",
+		Level: ByTest, Old: "const longAgo = 1", New: "const longAgo = 0",
+		Why: "the simulator calls its groups", CaughtBy: "./fleet/fleettest -run ^TestHazard215_AStart",
+	},
+	{
 		Name: "a-split-vote-costs-a-whole-timeout", Hazard: 216, File: "consensus/election.go", Level: ByTest,
 		Old: "\tc.noteRival(m)\n", New: "",
 		Why: "it only costs time", CaughtBy: "./consensus -run ^TestHazard216_After",

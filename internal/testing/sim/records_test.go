@@ -12,7 +12,8 @@ func TestHazard293_MostReplicasAreRecords(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	reached := []string{"entries of records", "votes of records", "reads of records", "upgrades"}
-	reached = append(reached, "followers caught up by sleeping leaders")
+	reached = append(reached, "followers caught up by sleeping leaders", "crash", "changes")
+	reached = append(reached, "no space for a snapshot")
 	holdUntil(t, tuning.Runs[uint64](12, 100), reached, func(seed uint64) Plan {
 		return shortPlan(firstRecordSeed + 5*seed%(firstLargeSeed-firstRecordSeed))
 	})

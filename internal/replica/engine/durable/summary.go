@@ -3,7 +3,6 @@ package durable
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
@@ -27,26 +26,19 @@ type Summary struct {
 	Trouble *TimerTrouble  `msgpack:"trouble"` // only together with Idle
 }
 
-// rareFields are the encoded names of the fields of a Summary that most records lack.
-var rareFields = [][]byte{
-	[]byte("\xa6fenced"), []byte("\xa7differs"), []byte("\xa4idle"), []byte("\xa3due"), []byte("\xa5lease"),
-}
-
-// ReadSummary reads only the first five fields of a record that has none of the rareFields. To decode a million records
-// would be a third of the start.
+// ReadSummary decodes the fields of a Summary. It has a shortcut for a record that is only a Spec, as most are. To
+// decode a million records would be a third of the start.
 func ReadSummary(record []byte) (Summary, error) {
-	if !slices.ContainsFunc(rareFields, func(name []byte) bool { return bytes.Contains(record, name) }) {
-		if r, ok := readFirstFields(record); ok {
-			return r, nil
-		}
+	if r, ok := readPlainSpec(record); ok {
+		return r, nil
 	}
 	var r Summary
 	err := msgpack.Unmarshal(record, &r)
 	return r, err
 }
 
-// readFirstFields knows only the forms in which Disk.Save writes them.
-func readFirstFields(record []byte) (r Summary, ok bool) {
+// readPlainSpec knows only the forms in which Disk.Save writes a Spec, and returns false if any other field follows.
+func readPlainSpec(record []byte) (r Summary, ok bool) {
 	if len(record) == 0 || !msgpcode.IsFixedMap(record[0]) {
 		return r, false
 	}
@@ -62,8 +54,30 @@ func readFirstFields(record []byte) (r Summary, ok bool) {
 			return Summary{}, false
 		}
 	}
+	if !endsWithSpec(rest) {
+		return Summary{}, false
+	}
 	r.Member, r.Name, r.Type = ident.MemberID(binary.BigEndian.Uint64(member)), string(name), string(typ)
 	return r, true
+}
+
+// endsWithSpec reports whether b has only InitialVoters, and perhaps Created and Loaded.
+func endsWithSpec(b []byte) bool {
+	const peerBytes, createdBytes = 32, 8
+	b, found := bytes.CutPrefix(b, []byte("\xa1f"))
+	if !found || len(b) == 0 || !msgpcode.IsFixedArray(b[0]) {
+		return false
+	}
+	votersEnd := 1 + peerBytes*int(b[0]&msgpcode.FixedArrayMask)
+	if len(b) < votersEnd {
+		return false
+	}
+	b = b[votersEnd:]
+	created, found := bytes.CutPrefix(b, []byte("\xa1a\xd3"))
+	if found && len(created) >= createdBytes {
+		b = created[createdBytes:]
+	}
+	return len(b) == 0 || string(b) == "\xa1l\xc3"
 }
 
 // cutField returns the bytes of a number or a short text, if the field has a name of that one letter. Otherwise rest is nil.

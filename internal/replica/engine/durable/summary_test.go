@@ -13,7 +13,7 @@ import (
 
 // The quick way to read a record gives what the complete one does, whatever the names of the group and its type are.
 func FuzzRecordSummary(f *testing.F) {
-	for rare := range uint8(16) {
+	for rare := range uint8(128) {
 		f.Add(uint64(rare)<<60|7, "user/7", "counter", rare)
 	}
 	f.Add(uint64(2), strings.Repeat("n", 255), strings.Repeat("t", 256), uint8(0))
@@ -28,6 +28,10 @@ func FuzzRecordSummary(f *testing.F) {
 		if rare&8 != 0 {
 			r.Due = &store.Due{Time: 1, Timer: 2, Timers: 3}
 		}
+		if rare&16 != 0 {
+			r.Lease = &LongestLease
+		}
+		r.Created, r.Loaded = int64(rare&32), rare&64 != 0
 		b, err := msgpack.Marshal(&r)
 		var want Summary
 		if err != nil || msgpack.Unmarshal(b, &want) != nil {
@@ -38,8 +42,9 @@ func FuzzRecordSummary(f *testing.F) {
 		if got, err := ReadSummary(b); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, %v; want %+v", got, err, want)
 		}
-		if _, quick := readFirstFields(b); !quick && max(len(name), len(typ)) < 256 {
-			t.Error("a record no longer begins with the fields that are read quickly")
+		_, quick := readPlainSpec(b)
+		if !quick && rare&31 == 0 && max(len(name), len(typ)) < 256 {
+			t.Error("a Spec no longer has the form that is read quickly")
 		}
 	})
 }

@@ -60,6 +60,14 @@ const (
 // capacity returns how many members fit into the memory at most.
 func (b *Memory) capacity() int64 { return max(1, b.Limit/MemberOverhead) }
 
+// RoomAtStart returns how many small members a start may load before any of them can be unloaded again.
+func (b *Memory) RoomAtStart() int64 {
+	if b.Limit <= 0 {
+		return math.MaxInt64
+	}
+	return b.capacity() / 2
+}
+
 // Churns is true for a minute each time that as many members have left early as fit, however long that took.
 func (b *Memory) Churns() bool {
 	until := b.churning.Load()

@@ -15,7 +15,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -26,6 +25,8 @@ type Node struct {
 	Disk  *durable.Disk
 	Peers *liveness.Peers
 	Add   func(ident.GroupID, *residency.Unloaded) // see residency.Table.AddUnloaded
+	// DecodeConfig is rsm.DecodeConfig with a cache.
+	DecodeConfig func([]byte) (group.Config, error)
 	// Types has those of this build, by name.
 	Types map[string]*Type
 }
@@ -67,8 +68,8 @@ func (t *Type) mayFollow(s *store.Snapshot, c *consensus.Configuration, lease du
 }
 
 // firstLease returns the lease of an encoded group.Config, and the longest one if that cannot be read.
-func firstLease(config []byte) durable.Lease {
-	c, err := rsm.DecodeConfig(config)
+func (n *Node) firstLease(config []byte) durable.Lease {
+	c, err := n.DecodeConfig(config)
 	if err != nil {
 		return durable.LongestLease
 	}

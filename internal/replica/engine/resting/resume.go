@@ -1,6 +1,8 @@
 package resting
 
 import (
+	"slices"
+
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -8,6 +10,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -21,15 +25,17 @@ type Resumer struct {
 	configs map[string]knownConfig
 	leases  map[string]durable.Lease // by the encoded settings
 	latest  int64                    // time of any group: the clocks may have been set back
+	room    int64                    // for members that are loaded at once
 
 	stays  residency.Unloaded // this and common are used again for each member
 	common residency.Common
 }
 
-// NewResumer returns a Resumer for one start of the node. deaths may be nil.
-func (n *Node) NewResumer(hooks map[string]*group.Hooks, deaths *crashloop.Folder) *Resumer {
+// NewResumer returns a Resumer for one start of the node. deaths may be nil. room is how many members without a
+// mark the start may load before it leaves them to the agenda.
+func (n *Node) NewResumer(hooks map[string]*group.Hooks, deaths *crashloop.Folder, room int64) *Resumer {
 	return &Resumer{
-		node: n, hooks: hooks, deaths: deaths,
+		node: n, hooks: hooks, deaths: deaths, room: room,
 		configs: make(map[string]knownConfig),
 		leases:  make(map[string]durable.Lease),
 	}
@@ -44,8 +50,12 @@ type knownConfig struct {
 	others []ident.NodeID
 }
 
-// Leave lists a member that has nothing to do as unloaded, or else returns false. The member knows no leader, so the next call makes the
-// group elect one.
+// Leave lists a member as unloaded, or returns false if the start must load it. The member knows no leader, so the next
+// call makes the group elect one.
+//
+// A member without a mark may have something to do. There can be more of them than fit into memory, as when the effects
+// of all objects wait for a service that is down. Beyond its room, the start lists them as due, and the agenda loads
+// them a few at a time.
 func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	n, s := w.node, &stored.Snapshot
 	if s.Index == 0 {
@@ -70,12 +80,14 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		logged = wal.Recovered{State: wal.State{Term: s.VoteTerm, Vote: s.Vote}, Base: s.Index, Last: s.Index}
 	}
 	mark, inLog := markAtEnd(&r, s, &logged)
-	if mark.Index == 0 {
-		return false
-	}
 	due, known := durable.DueOfMark(mark.Due, typ.removeAfter())
-	if !known {
-		return false
+	postponed := mark.Index == 0 || !known
+	if postponed {
+		w.room--
+		if w.room >= 0 || !typ.isObject || !n.isPlain(stored.Key, &logged) {
+			return false
+		}
+		mark, due = durable.IdleMark{}, longAgo
 	}
 	config, known := w.configs[string(s.Config)]
 	if !known {
@@ -97,6 +109,8 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 		Vote: consensus.MemberID(logged.State.Vote), Unlogged: !ok,
 	}
 	switch {
+	case postponed: // it does not follow, so any message loads it
+		numbers.Work, numbers.Tail = residency.WorkUnknown, residency.TailOf(logged.Last-s.Index, 0)
 	case inLog:
 		w.common.LastTerm, numbers.Tail = logged.State.Term, residency.TailOf(logged.Last-logged.Base, 0)
 	case logged.Base == logged.Last && s.Term <= logged.State.Term:
@@ -111,6 +125,33 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	w.stays = residency.Unloaded{Numbers: numbers, Name: r.Name, Nodes: config.nodes, Common: &w.common}
 	n.Add(r.Group, &w.stays)
 	return true
+}
+
+// longAgo is a due time that has passed by any clock.
+const longAgo = 1
+
+// isPlain reports whether a row can describe a member from its snapshot alone: the state is small and has no seal, and
+// the entries that follow are committed and change neither members nor settings.
+func (n *Node) isPlain(k store.Key, logged *wal.Recovered) bool {
+	small := n.Disk.OpenSmall(k)
+	if small == nil || n.Disk.Rows.Has(k) || logged.Base > small.Index || logged.Last < small.Index {
+		return false
+	}
+	head, _, err := snaphead.ReadHead(&small.Body)
+	if err != nil || head.Sealed != 0 {
+		return false
+	}
+	if logged.Last == small.Index {
+		return true
+	}
+	if logged.State.Commit < logged.Last {
+		return false
+	}
+	tail, err := n.Disk.Log.Entries(durable.LogKey(k), small.Index+1, logged.Last+1, durable.LongSnapshot)
+	isUnusual := func(e wal.Entry) bool {
+		return consensus.EntryKind(e.Kind) != consensus.EntryEmpty && !logentry.IsOrdinary(e.Data)
+	}
+	return err == nil && small.Index+uint64(len(tail)) == logged.Last && !slices.ContainsFunc(tail, isUnusual)
 }
 
 // markAtEnd returns the mark that is true at the end of a member's log. Its Index is 0 if there is none. inLog says
@@ -142,7 +183,7 @@ func (w *Resumer) leaseOf(r *durable.Summary) durable.Lease {
 	}
 	lease, known := w.leases[string(r.Config)]
 	if !known {
-		lease = firstLease(r.Config)
+		lease = w.node.firstLease(r.Config)
 		w.leases[string(r.Config)] = lease
 	}
 	return lease

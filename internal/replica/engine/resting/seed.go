@@ -27,6 +27,7 @@ type Seed struct {
 
 	needsLoad bool // its record could not say when the group is due
 	follows   bool // the group is new, and its first leader is about to send an entry
+	leads     bool // the group is new, and this member is its first leader
 }
 
 // ReadSeed returns the seed of an unloaded member, or false if its snapshot cannot serve as one.
@@ -46,8 +47,11 @@ func (n *Node) ReadSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool) {
 	return seed, err == nil
 }
 
-// Follows reports whether the seed is one of FollowerSeed.
+// Follows reports whether the seed is the EmptySeed of a follower.
 func (seed *Seed) Follows() bool { return seed.follows }
+
+// Leads reports whether the seed is the EmptySeed of the first leader, which must be started and not listed.
+func (seed *Seed) Leads() bool { return seed.leads }
 
 // Stored returns what the store keeps of a member that begins with the seed.
 func (seed *Seed) Stored(spec *durable.Spec) (store.NewMember, error) {
@@ -74,7 +78,7 @@ func (n *Node) List(spec *durable.Spec, seed *Seed) bool {
 		Common: &residency.Common{
 			Type: spec.Type, RemoveAfter: typ.removeAfter(), Member: spec.Member, Term: s.Term, LastTerm: s.Term,
 			Unlogged: true, TimerTrouble: seed.TimerTrouble,
-			Follows: seed.TimerTrouble == nil && typ.mayFollow(s, &config, firstLease(spec.Config)),
+			Follows: seed.TimerTrouble == nil && typ.mayFollow(s, &config, n.firstLease(spec.Config)),
 		},
 	}
 	if seed.follows {

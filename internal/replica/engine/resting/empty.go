@@ -12,19 +12,20 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
-// A follower of a new object can begin as a record, whose snapshot has the state of a new group. It then waits for the
-// leader's first entry as it would for an outlook, so it is loaded if none comes.
+// The members of a new object can begin with a snapshot of the empty state. A follower is then a record at once. It
+// waits for the leader's first entry as it would for an outlook, so it is loaded if none comes. The first leader begins
+// in memory, and can leave it without writing another snapshot.
 
-// FollowerSeed returns the seed of such a member, or nil if the member must begin in memory.
-func (n *Node) FollowerSeed(spec *durable.Spec, id program.Identity) (seed *Seed) {
+// EmptySeed returns the seed of such a member, or nil if the member must begin without one.
+func (n *Node) EmptySeed(spec *durable.Spec, id program.Identity) (seed *Seed) {
 	defer func() {
 		if recover() != nil { // the loaded member reports the panic
 			seed = nil
 		}
 	}()
 	typ, leader := n.Types[spec.Type], spec.FirstLeader()
-	config, err := rsm.DecodeConfig(spec.Config)
-	if err != nil || !typ.isObject || leader == 0 || leader == consensus.MemberID(spec.Member) {
+	config, err := n.DecodeConfig(spec.Config)
+	if err != nil || !typ.isObject || leader == 0 {
 		return nil
 	}
 	var s rsm.State
@@ -40,6 +41,7 @@ func (n *Node) FollowerSeed(spec *durable.Spec, id program.Identity) (seed *Seed
 		return nil
 	}
 	seed = firstSeed(spec, body.Bytes())
-	seed.follows = true
+	seed.leads = leader == consensus.MemberID(spec.Member)
+	seed.follows = !seed.leads
 	return seed
 }
