@@ -129,6 +129,10 @@ func TestHazard215_AStartLoadsWaitingObjectsAFewAtATime(t *testing.T) {
 		s.must(nil, s.stop([]int{0}))
 
 		s.Start(0, 1, 2)
+		_, err := s.Node(1).RetryEffects(s.t.Context(), view.EffectFilter{Type: "user"})
+		if err == nil {
+			s.t.Error("a retry of all effects does not say that it has missed some")
+		}
 		time.Sleep(2 * time.Minute)
 		s.expectWithinLimit()
 		if pending := s.effects().Total; pending != waitingUsers {

@@ -124,7 +124,11 @@ func (ctl *Effects) askEffects(ctx context.Context, node ident.NodeID, r effects
 
 func (ctl *Effects) serveEffects(ctx context.Context, r effectsRequest) (a effectsAnswer, err error) {
 	if r.Group == 0 {
+		postponed := ctl.Calls.Postponed()
 		a.Changed, err = ctl.EffectRunner.Change(ctx, r.Change)
+		if err == nil && postponed > 0 {
+			err = fmt.Errorf("it has just started, and has yet to load %d groups: try again later", postponed)
+		}
 	} else {
 		a.Changed, err = ctl.Calls.ChangeEffects(ctx, r.Group, r.Change)
 	}

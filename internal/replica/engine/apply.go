@@ -138,6 +138,25 @@ func (h *Calls) ChangeEffects(ctx context.Context, g ident.GroupID, c effects.Ch
 	return 0, effects.ErrNotLeading
 }
 
+// Postponed returns how many members with a quorum still wait to be loaded since the start. They may have effects.
+func (h *Calls) Postponed() (count int) {
+	var waiting []ident.GroupID
+	v := h.members.View()
+	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, _ *residency.Common) {
+		if n.Due == residency.DueSinceStart {
+			waiting = append(waiting, g)
+		}
+	})
+	v.Close()
+	for _, g := range waiting {
+		_, u := h.find(g)
+		if u != nil && h.loader.health.tally(u).Quorum() {
+			count++
+		}
+	}
+	return count
+}
+
 // HasFinished reports whether this node's member has ended, and has no effects left. It loads the member.
 func (h *Calls) HasFinished(ctx context.Context, g ident.GroupID) (finished bool, err error) {
 	m, err := h.loader.loaded(ctx, g)

@@ -319,8 +319,11 @@ func (h *loader) keepAppointments() {
 			return (t.Before + int(uint64(g)%uint64(t.Up))) % t.Up // each voter is the first in about as many groups
 		}
 	}
-	short := h.memory.RefusesLoads(1) || full && h.memory.Exceeds(1)
-	for _, g := range h.members.Due(h.exec.Monotonic(), h.clock.Now().UnixNano(), !short, turn) {
+	room := h.memory.RoomForAgenda()
+	if h.memory.RefusesLoads(1) || full && h.memory.Exceeds(1) {
+		room = 0
+	}
+	for _, g := range h.members.Due(h.exec.Monotonic(), h.clock.Now().UnixNano(), room, turn) {
 		if done := func(error) { h.members.Kept() }; h.checkElection(g) == nil {
 			h.load(g, true, 0, done)
 		} else {

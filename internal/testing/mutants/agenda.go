@@ -52,8 +52,8 @@ var agendaMutants = []Mutant{
 		Why: "the simulator has few groups", CaughtBy: "./internal/replica/engine -run ^TestHazard215_Members",
 	},
 	{
-		Name: "a-postponed-member-is-never-due", Hazard: 215, File: "internal/replica/engine/resting/resume.go",
-		Level: ByTest, Old: "const longAgo = 1", New: "const longAgo = 0",
+		Name: "a-postponed-member-is-never-due", Hazard: 215, Level: ByTest,
+		File: "internal/replica/engine/residency/unloaded.go", Old: "DueSinceStart = 1", New: "DueSinceStart = 0",
 		Why: "the simulator calls its groups", CaughtBy: "./fleet/fleettest -run ^TestHazard215_AStart",
 	},
 	{

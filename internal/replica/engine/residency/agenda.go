@@ -62,10 +62,12 @@ func (t *Table) MayLeaveUntil(due, now int64) bool {
 	return due > max(now, t.agenda.time.Load())+int64(LeastAbsence)
 }
 
-// Due moves the agenda to the time of the fleet. If loads is true, it returns members to load, for each of which the caller must call Kept.
+// Due moves the agenda to the time of the fleet. It returns members to load, for each of which the caller must call
+// Kept. It stops once they need so many bytes, and returns none for 0.
+//
 // turn says how many other members of a group come before this one, and is negative to leave it on disk. It runs while the table is locked.
 func (t *Table) Due(
-	monotonic, fleet int64, loads bool, turn func(ident.GroupID, *Unloaded) int,
+	monotonic, fleet, bytes int64, turn func(ident.GroupID, *Unloaded) int,
 ) (load []ident.GroupID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,11 +78,11 @@ func (t *Table) Due(
 	}
 	now = max(now, fleet)
 	a.time.Store(now)
-	if a.at = monotonic; a.listing || !loads {
+	if a.at = monotonic; a.listing {
 		return nil
 	}
 	room := MaxUnderWay - int(a.underWay.Load())
-	for looks := agendaLooks; looks > 0 && len(load) < room; looks-- {
+	for looks := agendaLooks; looks > 0 && len(load) < room && bytes > 0; looks-- {
 		g, due := duequeue.First(&a.queue, now)
 		if !due {
 			break
@@ -90,7 +92,7 @@ func (t *Table) Due(
 		if others := turn(g, new(t.unloaded.member(next))); others > 0 && !next.waited {
 			next.waited, again = true, time.Duration(others)*agendaRetry
 		} else if others >= 0 {
-			load = append(load, g)
+			load, bytes = append(load, g), bytes-BytesToLoad(next.Size)
 		}
 		duequeue.Move(&a.queue, next.ticket, now+int64(again))
 	}

@@ -60,12 +60,32 @@ const (
 // capacity returns how many members fit into the memory at most.
 func (b *Memory) capacity() int64 { return max(1, b.Limit/MemberOverhead) }
 
-// RoomAtStart returns how many small members a start may load before any of them can be unloaded again.
+// BytesToLoad returns about how much memory a small member needs once it is loaded, given the size of its snapshot.
+func BytesToLoad(snapshot int64) int64 { return MemberOverhead + 3*min(snapshot, largestEstimated) }
+
+// largestEstimated keeps a few large states from holding up the loads of all others.
+const largestEstimated = 64 << 10
+
+// RoomAtStart returns how much memory a start may fill with members, of which none can be unloaded yet.
 func (b *Memory) RoomAtStart() int64 {
 	if b.Limit <= 0 {
 		return math.MaxInt64
 	}
-	return b.capacity() / 2
+	return b.Limit / 2
+}
+
+// RoomForAgenda returns how many bytes of members the agenda may load with the next heartbeat. A leader may have to stay
+// for some seconds, as when it retries an effect, so the agenda slows down once the members exceed their bound. It does
+// not stop, since those members might keep all timers from firing.
+func (b *Memory) RoomForAgenda() int64 {
+	if b.Limit <= 0 {
+		return math.MaxInt64
+	}
+	bound := max(b.bound(), LeastExcess)
+	if b.Excess() > bound/8 {
+		return bound / 128
+	}
+	return bound / 16
 }
 
 // Churns is true for a minute each time that as many members have left early as fit, however long that took.

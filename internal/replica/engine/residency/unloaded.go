@@ -50,6 +50,9 @@ const (
 	WorkUnknown         // the leader has not yet said what follows from the last entries
 )
 
+// DueSinceStart is the due time of a member that a start had no room to load. It has passed by any clock.
+const DueSinceStart = 1
+
 // Last returns the index of the last entry.
 func (n *Numbers) Last() uint64 { return n.Index + uint64(n.Open) }
 

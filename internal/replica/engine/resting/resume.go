@@ -25,14 +25,14 @@ type Resumer struct {
 	configs map[string]knownConfig
 	leases  map[string]durable.Lease // by the encoded settings
 	latest  int64                    // time of any group: the clocks may have been set back
-	room    int64                    // for members that are loaded at once
+	room    int64                    // bytes, for members that are loaded at once
 
 	stays  residency.Unloaded // this and common are used again for each member
 	common residency.Common
 }
 
-// NewResumer returns a Resumer for one start of the node. deaths may be nil. room is how many members without a
-// mark the start may load before it leaves them to the agenda.
+// NewResumer returns a Resumer for one start of the node. deaths may be nil. room is how many bytes of members
+// without a mark the start may load before it leaves them to the agenda.
 func (n *Node) NewResumer(hooks map[string]*group.Hooks, deaths *crashloop.Folder, room int64) *Resumer {
 	return &Resumer{
 		node: n, hooks: hooks, deaths: deaths, room: room,
@@ -83,11 +83,11 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	due, known := durable.DueOfMark(mark.Due, typ.removeAfter())
 	postponed := mark.Index == 0 || !known
 	if postponed {
-		w.room--
+		w.room -= residency.BytesToLoad(s.Size)
 		if w.room >= 0 || !typ.isObject || !n.isPlain(stored.Key, &logged) {
 			return false
 		}
-		mark, due = durable.IdleMark{}, longAgo
+		mark, due = durable.IdleMark{}, residency.DueSinceStart
 	}
 	config, known := w.configs[string(s.Config)]
 	if !known {
@@ -126,9 +126,6 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	n.Add(r.Group, &w.stays)
 	return true
 }
-
-// longAgo is a due time that has passed by any clock.
-const longAgo = 1
 
 // isPlain reports whether a row can describe a member from its snapshot alone: the state is small and has no seal, and
 // the entries that follow are committed and change neither members nor settings.
