@@ -31,8 +31,8 @@ func (n *Node) RetryEffects(ctx context.Context, f view.EffectFilter) (int, erro
 // [group.ErrInvalidArgument].
 //
 // With a Group it waits for that group's leader, and returns [group.ErrNoGroup] if there is no such group. Without one it leaves out groups
-// that have no leader now, and returns an error if one of them lacks a majority. After an error some effects may be
-// canceled, and it can be called again.
+// that have no leader now, and returns an error if one of them lacks a majority, or if a node has yet to load groups
+// since its start. After an error some effects may be canceled, and it can be called again.
 func (n *Node) CancelEffects(ctx context.Context, f view.EffectFilter) (int, error) {
 	if f.Group == "" && f.ID == "" && (f.Type == "" || f.Action == "") {
 		return 0, fmt.Errorf("fleet: cancel effects: name a group, an id, or a type and an action: %w", group.ErrInvalidArgument)

@@ -167,9 +167,17 @@ func (k *call) attempt(
 	if q.Verb == callstream.Query && q.Options.Read == calloption.Local {
 		zone = "" // only the leader is known to have a replica
 	}
-	s, err := k.client.awaitStream(ctx, zone, k.leader, k.node)
+	preferred := k.leader
+	mayCreate := preferred == 0 && q.Verb == callstream.Open && q.Options.OnDemand != nil
+	if mayCreate {
+		preferred = k.client.creator.current()
+	}
+	s, err := k.client.awaitStream(ctx, zone, preferred, k.node)
 	if err != nil {
 		return nil, c.On(withoutStream(ctx, err)), err
+	}
+	if mayCreate {
+		k.client.creator.use(s.beat.Load().Node)
 	}
 	k.node = s.node
 	left := time.Until(k.stop)

@@ -121,7 +121,8 @@ type Client struct {
 	names   *hostdial.Dialer
 	nodes   []*node       // of Config.Addresses
 	turn    atomic.Uint32 // spreads calls whose leader is not known
-	changed signal        // a node was connected or lost, or its readiness has changed
+	creator creator
+	changed signal // a node was connected or lost, or its readiness has changed
 	groups  *groups
 	keys    briefKeys
 

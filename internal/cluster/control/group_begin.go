@@ -48,10 +48,8 @@ const (
 	parallelCreations  = 16 // when the catalog refuses a batch
 
 	// Most of the cost of a new group is that of the syncs and messages that it shares with its batch, also later with
-	// its first command. So once a batch has largeBatch names, the next one gathers for as long as that one has taken, up
-	// to longestGathering, and no other runs beside it.
-	largeBatch       = 4
-	longestGathering = 50 * time.Millisecond
+	// its first command. So once a batch has largeBatch names, no other runs beside it, and the next one grows meanwhile.
+	largeBatch = 4
 
 	startWait, startPoll = 50 * time.Millisecond, time.Millisecond // see awaitMembers
 )
@@ -135,11 +133,7 @@ func (ctl *Groups) joinBeginning(name string, create *AddRequest) (*beginning, e
 // beginQueued begins one batch after the other, and ends when none waits.
 func (ctl *Groups) beginQueued(ctx context.Context) {
 	for b := ctl.beginnings.take(); b != nil; b = ctl.beginnings.take() {
-		began := ctl.Exec.Monotonic()
 		ctl.beginWaiting(ctx, b)
-		if ctl.beginnings.shouldGather() {
-			ctl.Exec.Sleep(ctx, min(time.Duration(ctl.Exec.Monotonic()-began), longestGathering))
-		}
 	}
 }
 
@@ -149,14 +143,6 @@ func (all *beginnings) parallel(waiting int) int {
 		return 1
 	}
 	return parallelBeginnings
-}
-
-// shouldGather reports whether the next batch should wait for more names.
-func (all *beginnings) shouldGather() bool {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	hasRoom := len(all.waiting) == 0 || len(all.waiting) == 1 && len(all.waiting[0].errs) < maxBeginnings/2
-	return all.large && all.running == 1 && hasRoom
 }
 
 // take returns the first batch that waits. If it returns nil, the goroutine that asks must end.

@@ -87,6 +87,7 @@ type loader struct {
 	loadTime        atomic.Int64 // ns
 	records         records.Node
 	catchUp         catchup.Sender
+	loadedToCatchUp atomic.Bool // its last batch has woken a group
 	saver           saving.Saver
 	closeSaves      atomic.Bool // Close is taking snapshots, or is about to
 }

@@ -4,6 +4,9 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
 func TestMemoryIsReturnedAfterManyMembersWereUnloaded(t *testing.T) {
@@ -53,6 +56,25 @@ func TestCachedRowsTakeNothingFromMembers(t *testing.T) {
 		b.WatchHeap(int64(cached))
 		if b.Crowded() != (cached == 0) {
 			t.Errorf("with %d bytes cached, the excess is %d", cached, b.Excess())
+		}
+	}
+}
+
+func TestTheAgendaLoadsLessWhileMemoryIsShort(t *testing.T) {
+	const limit, size = 64 << 20, 30 << 10
+	used := int64(0)
+	b := &Memory{Limit: limit, Used: func() int64 { return used }}
+	var table Table
+	table.Init(func() bool { return false }, func(Member, bool) {})
+	for g := range ident.GroupID(1000) {
+		table.AddUnloaded(g+2, &Unloaded{Numbers: Numbers{Size: size, Due: DueSinceStart}, Common: new(Common)})
+	}
+	atOnce := func(ident.GroupID, *Unloaded) int { return 0 }
+	for _, test := range []struct{ used, loads int64 }{{0, 43}, {limit, 43}, {2 * limit, 6}} {
+		used = test.used
+		loads := len(table.Due(1, int64(time.Hour), b.RoomForAgenda(), atOnce))
+		if int64(loads) != test.loads {
+			t.Errorf("with %d MiB in use, it loads %d members, want %d", used>>20, loads, test.loads)
 		}
 	}
 }
