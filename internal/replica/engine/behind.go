@@ -21,12 +21,9 @@ type catchUpHost loader
 func (h *catchUpHost) Go(f func())   { h.loadWorkers.Push(f) }
 func (h *catchUpHost) HasNext() bool { return h.health.behind.HasNext() }
 
-// Next returns only a few groups while those that it had to load crowd the memory. A short batch makes the next one
-// wait for a heartbeat, so they have time to leave.
+func (h *catchUpHost) Crowded() bool { return h.memory.Crowded() }
+
 func (h *catchUpHost) Next(n int) []ident.GroupID {
-	if h.loadedToCatchUp.Swap(false) && h.memory.Crowded() {
-		n = max(1, n/16)
-	}
 	return h.health.behind.Next(n, h.health.gone, h.needsReturnedNode)
 }
 
@@ -98,7 +95,6 @@ func (h *catchUpHost) Wake(g ident.GroupID) {
 			h.health.behind.Set(g, nil, h.health.gone) // it is left to the next leader
 		}
 	}
-	h.loadedToCatchUp.Store(true)
 	(*loader)(h).load(g, false, 0, func(err error) {
 		if err != nil {
 			refuse(err)

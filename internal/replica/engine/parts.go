@@ -87,7 +87,6 @@ type loader struct {
 	loadTime        atomic.Int64 // ns
 	records         records.Node
 	catchUp         catchup.Sender
-	loadedToCatchUp atomic.Bool // its last batch has woken a group
 	saver           saving.Saver
 	closeSaves      atomic.Bool // Close is taking snapshots, or is about to
 }
@@ -170,6 +169,7 @@ func (h *Host) connect() *Host {
 	h.Lifecycle.Judge = &s.judge
 	h.Lifecycle.resting = resting.Node{
 		ID: s.node, Disk: &s.disk, Peers: &health.peers, Add: s.members.AddUnloaded, DecodeConfig: l.decodeConfig,
+		Identity: s.appliers.Identity,
 	}
 	h.Reports = Reports{shared: s, clock: clock, health: health, versions: &h.Versions, directory: directory, loader: l}
 	return h

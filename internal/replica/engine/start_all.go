@@ -39,7 +39,7 @@ func (h *Lifecycle) StartAll(specs []Spec, seeds map[ident.GroupID]*resting.Seed
 		case !a.spec.IsInitial():
 			a.seed = seeds[a.spec.Group]
 		case leaveSoon:
-			a.seed = h.resting.EmptySeed(a.spec, h.appliers.Identity(a.spec))
+			a.seed = h.resting.EmptySeed(a.spec)
 		}
 		all = append(all, a)
 	}

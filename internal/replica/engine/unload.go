@@ -321,7 +321,7 @@ func (h *loader) keepAppointments() {
 	}
 	room := h.memory.RoomForAgenda()
 	if h.memory.RefusesLoads(1) || full && h.memory.Exceeds(1) {
-		room = 0
+		room = residency.Room{}
 	}
 	for _, g := range h.members.Due(h.exec.Monotonic(), h.clock.Now().UnixNano(), room, turn) {
 		if done := func(error) { h.members.Kept() }; h.checkElection(g) == nil {

@@ -22,31 +22,41 @@ var ErrNeedsProgram = errors.New("the state cannot be computed without the progr
 // the result is a state machine or an object without data, and for an entry that is not ordinary, see
 // logentry.IsOrdinary. The object's rows must not be on disk.
 func Fold(id program.Identity, snapshot []byte, index uint64, entries [][]byte) ([]byte, error) {
-	id.Type, id.Guard = nil, nil
 	var s State
-	s.Init(id, group.Config{}, index, id.Created)
-	if err := s.restoreObject(bytes.NewBuffer(snapshot), index); err != nil {
+	err := s.Replay(id, snapshot, index, entries)
+	if err != nil {
 		return nil, err
+	}
+	folded := bytes.NewBuffer(make([]byte, 0, len(snapshot)+256))
+	s.WriteHead(folded)
+	err = s.WriteBody(folded, int(s.Rules))
+	return folded.Bytes(), err
+}
+
+// Replay makes a zero State the one that Fold encodes. It has no program, so it can only be looked at.
+func (s *State) Replay(id program.Identity, snapshot []byte, index uint64, entries [][]byte) error {
+	id.Type, id.Guard = nil, nil
+	s.Init(id, group.Config{}, index, id.Created)
+	err := s.restoreObject(bytes.NewBuffer(snapshot), index)
+	if err != nil {
+		return err
 	}
 	for _, entry := range entries {
 		switch {
 		case entry == nil:
 			s.Pass(s.Index + 1)
 		case !logentry.IsOrdinary(entry):
-			return nil, ErrNeedsProgram
+			return ErrNeedsProgram
 		default:
 			if err := s.Apply(s.Index+1, entry, nil); err != nil {
-				return nil, fmt.Errorf("entry %d: %w", s.Index+1, err)
+				return fmt.Errorf("entry %d: %w", s.Index+1, err)
 			}
 		}
 	}
 	if !s.IsObject() || len(s.Object.Data()) == 0 { // its snapshot shows a new machine
-		return nil, ErrNeedsProgram
+		return ErrNeedsProgram
 	}
-	folded := bytes.NewBuffer(make([]byte, 0, len(snapshot)+256))
-	s.WriteHead(folded)
-	err := s.WriteBody(folded, int(s.Rules))
-	return folded.Bytes(), err
+	return nil
 }
 
 // restoreObject is Restore for an object, without the program.

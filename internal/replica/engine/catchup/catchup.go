@@ -25,6 +25,9 @@ import (
 const (
 	// batchSize is how many groups begin together.
 	batchSize = 128
+	// crowdedBatchSize replaces it while woken groups crowd the memory. Only one such batch begins with each Tick, so
+	// that they have time to leave.
+	crowdedBatchSize = 8
 	// stragglers is how many groups may still be in flight when the next batch begins.
 	stragglers = batchSize / 8
 	// timeout is how long a group is in flight at most. One whose follower has not answered is then woken.
@@ -39,6 +42,8 @@ type Host interface {
 	HasNext() bool
 	// Next returns at most n groups in which a node that is back may lack entries.
 	Next(n int) []ident.GroupID
+	// Crowded reports whether the loaded members are well beyond their memory limit.
+	Crowded() bool
 	// Begin leads to exactly one call of Push, Wake or Skip for a group.
 	Begin(ident.GroupID)
 	Send(to ident.NodeID, g ident.GroupID, msg consensus.Message)
@@ -65,6 +70,8 @@ type Sender struct {
 	starting int   // groups of the batch that have yet to get Push, Wake or Skip
 	began    int64 // the batch, 0 if there is none
 	full     bool  // the last batch had batchSize groups, so the next one need not wait for Tick
+	slow     bool  // the last batch had crowdedBatchSize groups
+	woke     bool  // a group was woken since it began
 	waiting  bool  // for the budget, or for Host.Next
 	lacking  []lack
 	reading  bool // a goroutine works on lacking
@@ -115,7 +122,7 @@ func (s *Sender) Tick() {
 func (s *Sender) HasBacklog() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.full && (s.waiting || s.began != 0)
+	return s.slow || s.full && (s.waiting || s.began != 0)
 }
 
 // goOn ends the batch if it is done. If due is true, it then schedules the next one. The caller holds s.mu.
@@ -128,7 +135,11 @@ func (s *Sender) goOn(due bool) {
 		s.Budget.Charge(budget.CatchUp, s.began)
 		s.began = 0
 	}
-	if !due || !s.Host.HasNext() {
+	if !due {
+		return
+	}
+	if !s.Host.HasNext() {
+		s.slow = false
 		return
 	}
 	s.waiting = true
@@ -141,8 +152,10 @@ func (s *Sender) goOn(due bool) {
 
 func (s *Sender) beginBatch() {
 	began := s.Exec.Monotonic()
-	groups := s.Host.Next(batchSize)
+	size := s.nextSize()
+	groups := s.Host.Next(size)
 	s.mu.Lock()
+	s.slow = size == crowdedBatchSize && len(groups) == size
 	s.waiting, s.full, s.starting = false, len(groups) == batchSize, len(groups)
 	if len(groups) > 0 {
 		s.began = began
@@ -151,6 +164,17 @@ func (s *Sender) beginBatch() {
 	for _, g := range groups {
 		s.Host.Begin(g)
 	}
+}
+
+func (s *Sender) nextSize() int {
+	s.mu.Lock()
+	woke := s.woke
+	s.woke = false
+	s.mu.Unlock()
+	if woke && s.Host.Crowded() {
+		return crowdedBatchSize
+	}
+	return batchSize
 }
 
 // Push catches up a follower without its leader. note is the Note for the leader's messages.
@@ -185,6 +209,7 @@ func (s *Sender) fly(g ident.GroupID, f *flight) {
 		s.inFlight = make(map[ident.GroupID]*flight)
 	}
 	s.inFlight[g], f.until = f, s.Exec.Monotonic()+int64(timeout)
+	s.woke = s.woke || f.woken
 }
 
 func (s *Sender) send(g ident.GroupID, f *flight, msg consensus.Message) {

@@ -63,11 +63,11 @@ func (t *Table) MayLeaveUntil(due, now int64) bool {
 }
 
 // Due moves the agenda to the time of the fleet. It returns members to load, for each of which the caller must call
-// Kept. It stops once they need so many bytes, and returns none for 0.
+// Kept. It returns none for the zero Room.
 //
 // turn says how many other members of a group come before this one, and is negative to leave it on disk. It runs while the table is locked.
 func (t *Table) Due(
-	monotonic, fleet, bytes int64, turn func(ident.GroupID, *Unloaded) int,
+	monotonic, fleet int64, room Room, turn func(ident.GroupID, *Unloaded) int,
 ) (load []ident.GroupID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -81,23 +81,37 @@ func (t *Table) Due(
 	if a.at = monotonic; a.listing {
 		return nil
 	}
-	room := MaxUnderWay - int(a.underWay.Load())
-	for looks := agendaLooks; looks > 0 && len(load) < room && bytes > 0; looks-- {
+	slots := MaxUnderWay - int(a.underWay.Load())
+	for looks := agendaLooks; looks > 0 && len(load) < slots && room.Timers > 0; looks-- {
 		g, due := duequeue.First(&a.queue, now)
 		if !due {
 			break
 		}
 		next := t.unloaded.row(g)
 		again := min(max(agendaRetry, time.Duration(now-next.Due)/2), longestRetry) // also if the load fails
-		if others := turn(g, new(t.unloaded.member(next))); others > 0 && !next.waited {
+		switch others := turn(g, new(t.unloaded.member(next))); {
+		case others < 0:
+		case others > 0 && !next.waited:
 			next.waited, again = true, time.Duration(others)*agendaRetry
-		} else if others >= 0 {
-			load, bytes = append(load, g), bytes-BytesToLoad(next.Size)
+		case next.Work == HasEffects && room.Effects <= 0: // timers must not wait behind it
+			again = agendaRetry
+		default:
+			load = append(load, g)
+			room.take(next)
 		}
 		duequeue.Move(&a.queue, next.ticket, now+int64(again))
 	}
 	a.underWay.Add(int32(len(load)))
 	return load
+}
+
+func (r *Room) take(row *unloadedRow) {
+	switch row.Work {
+	case NoWork:
+		r.Timers -= BytesToLoad(row.Size)
+	case HasEffects:
+		r.Effects -= BytesToLoad(row.Size)
+	}
 }
 
 // LookAtOverdue makes Due look at all members that are due again, without waiting for their retries.

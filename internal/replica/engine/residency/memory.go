@@ -74,18 +74,23 @@ func (b *Memory) RoomAtStart() int64 {
 	return b.Limit / 2
 }
 
-// RoomForAgenda returns how many bytes of members the agenda may load with the next heartbeat. A leader may have to stay
-// for some seconds, as when it retries an effect, so the agenda slows down once the members exceed their bound. It does
-// not stop, since those members might keep all timers from firing.
-func (b *Memory) RoomForAgenda() int64 {
+// A Room says how many bytes of members the agenda may load with one heartbeat. Transactions need none.
+type Room struct {
+	Timers  int64 // for groups that are idle until they are due
+	Effects int64 // for groups with effects or messages
+}
+
+// RoomForAgenda returns the Room for the next heartbeat. A leader that retries an effect may have to stay for some
+// seconds, so there is less for those once the members exceed their bound.
+func (b *Memory) RoomForAgenda() Room {
 	if b.Limit <= 0 {
-		return math.MaxInt64
+		return Room{math.MaxInt64, math.MaxInt64}
 	}
 	bound := max(b.bound(), LeastExcess)
 	if b.Excess() > bound/8 {
-		return bound / 128
+		return Room{Timers: bound / 16, Effects: bound / 128}
 	}
-	return bound / 16
+	return Room{Timers: bound / 16, Effects: bound / 16}
 }
 
 // Churns is true for a minute each time that as many members have left early as fit, however long that took.

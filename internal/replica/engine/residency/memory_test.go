@@ -1,6 +1,7 @@
 package residency
 
 import (
+	"maps"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -60,21 +61,31 @@ func TestCachedRowsTakeNothingFromMembers(t *testing.T) {
 	}
 }
 
-func TestTheAgendaLoadsLessWhileMemoryIsShort(t *testing.T) {
-	const limit, size = 64 << 20, 30 << 10
-	used := int64(0)
-	b := &Memory{Limit: limit, Used: func() int64 { return used }}
-	var table Table
-	table.Init(func() bool { return false }, func(Member, bool) {})
-	for g := range ident.GroupID(1000) {
-		table.AddUnloaded(g+2, &Unloaded{Numbers: Numbers{Size: size, Due: DueSinceStart}, Common: new(Common)})
-	}
-	atOnce := func(ident.GroupID, *Unloaded) int { return 0 }
-	for _, test := range []struct{ used, loads int64 }{{0, 43}, {limit, 43}, {2 * limit, 6}} {
-		used = test.used
-		loads := len(table.Due(1, int64(time.Hour), b.RoomForAgenda(), atOnce))
-		if int64(loads) != test.loads {
-			t.Errorf("with %d MiB in use, it loads %d members, want %d", used>>20, loads, test.loads)
+func TestTheAgendaLoadsFewerEffectsWhileMemoryIsShort(t *testing.T) {
+	const limit, size, each = 64 << 20, 30 << 10, 300
+	for _, test := range []struct {
+		used int64
+		want map[Work]int
+	}{
+		{0, map[Work]int{HasEffects: 43, HasTransaction: each, NoWork: 43}},
+		{limit, map[Work]int{HasEffects: 43, HasTransaction: each, NoWork: 43}},
+		{2 * limit, map[Work]int{HasEffects: 6, HasTransaction: each, NoWork: 43}},
+	} {
+		var table Table
+		table.Init(func() bool { return false }, func(Member, bool) {})
+		works := []Work{HasEffects, HasTransaction, NoWork} // in the order in which they are due
+		for g := range ident.GroupID(len(works) * each) {
+			numbers := Numbers{Size: size, Due: int64(g) + 1, Work: works[g/each]}
+			table.AddUnloaded(g+each, &Unloaded{Numbers: numbers, Common: new(Common)})
+		}
+		b := &Memory{Limit: limit, Used: func() int64 { return test.used }}
+		atOnce := func(ident.GroupID, *Unloaded) int { return 0 }
+		loads := make(map[Work]int)
+		for _, g := range table.Due(1, int64(time.Hour), b.RoomForAgenda(), atOnce) {
+			loads[works[g/each-1]]++
+		}
+		if !maps.Equal(loads, test.want) {
+			t.Errorf("with %d MiB in use, it loads %v, want %v", test.used>>20, loads, test.want)
 		}
 	}
 }

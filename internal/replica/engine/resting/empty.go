@@ -8,7 +8,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -17,7 +16,7 @@ import (
 // in memory, and can leave it without writing another snapshot.
 
 // EmptySeed returns the seed of such a member, or nil if the member must begin without one.
-func (n *Node) EmptySeed(spec *durable.Spec, id program.Identity) (seed *Seed) {
+func (n *Node) EmptySeed(spec *durable.Spec) (seed *Seed) {
 	defer func() {
 		if recover() != nil { // the loaded member reports the panic
 			seed = nil
@@ -29,6 +28,7 @@ func (n *Node) EmptySeed(spec *durable.Spec, id program.Identity) (seed *Seed) {
 		return nil
 	}
 	var s rsm.State
+	id := n.Identity(spec)
 	id.Type = typ.Type
 	s.Init(id, config, firstIndex, spec.Created)
 	if !liveness.MayUnload(s.Config) || durable.LeaseOf(config) != (durable.Lease{}) {

@@ -27,6 +27,7 @@ type Node struct {
 	Add   func(ident.GroupID, *residency.Unloaded) // see residency.Table.AddUnloaded
 	// DecodeConfig is rsm.DecodeConfig with a cache.
 	DecodeConfig func([]byte) (group.Config, error)
+	Identity     func(*durable.Spec) program.Identity
 	// Types has those of this build, by name.
 	Types map[string]*Type
 }

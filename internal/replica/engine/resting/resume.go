@@ -1,8 +1,6 @@
 package resting
 
 import (
-	"slices"
-
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -10,8 +8,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -84,7 +80,7 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	postponed := mark.Index == 0 || !known
 	if postponed {
 		w.room -= residency.BytesToLoad(s.Size)
-		if w.room >= 0 || !typ.isObject || !n.isPlain(stored.Key, &logged) {
+		if w.room >= 0 || !typ.isObject || !n.canWait(stored, &logged) {
 			return false
 		}
 		mark, due = durable.IdleMark{}, residency.DueSinceStart
@@ -110,7 +106,7 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	}
 	switch {
 	case postponed: // it does not follow, so any message loads it
-		numbers.Work, numbers.Tail = residency.WorkUnknown, residency.TailOf(logged.Last-s.Index, 0)
+		numbers.Work, numbers.Tail = residency.HasEffects, residency.TailOf(logged.Last-s.Index, 0)
 	case inLog:
 		w.common.LastTerm, numbers.Tail = logged.State.Term, residency.TailOf(logged.Last-logged.Base, 0)
 	case logged.Base == logged.Last && s.Term <= logged.State.Term:
@@ -125,30 +121,6 @@ func (w *Resumer) Leave(stored *store.MemberRecord, hasLog bool) bool {
 	w.stays = residency.Unloaded{Numbers: numbers, Name: r.Name, Nodes: config.nodes, Common: &w.common}
 	n.Add(r.Group, &w.stays)
 	return true
-}
-
-// isPlain reports whether a row can describe a member from its snapshot alone: the state is small and has no seal, and
-// the entries that follow are committed and change neither members nor settings.
-func (n *Node) isPlain(k store.Key, logged *wal.Recovered) bool {
-	small := n.Disk.OpenSmall(k)
-	if small == nil || n.Disk.Rows.Has(k) || logged.Base > small.Index || logged.Last < small.Index {
-		return false
-	}
-	head, _, err := snaphead.ReadHead(&small.Body)
-	if err != nil || head.Sealed != 0 {
-		return false
-	}
-	if logged.Last == small.Index {
-		return true
-	}
-	if logged.State.Commit < logged.Last {
-		return false
-	}
-	tail, err := n.Disk.Log.Entries(durable.LogKey(k), small.Index+1, logged.Last+1, durable.LongSnapshot)
-	isUnusual := func(e wal.Entry) bool {
-		return consensus.EntryKind(e.Kind) != consensus.EntryEmpty && !logentry.IsOrdinary(e.Data)
-	}
-	return err == nil && small.Index+uint64(len(tail)) == logged.Last && !slices.ContainsFunc(tail, isUnusual)
 }
 
 // markAtEnd returns the mark that is true at the end of a member's log. Its Index is 0 if there is none. inLog says
