@@ -46,8 +46,8 @@ func viewBackground(reports map[ident.NodeID]*backgroundReport, ns catalog.Names
 	return all
 }
 
-// overloadProblems says what the calls of an overloaded node wait for. Background work is never the cause, since it has
-// long been cut to its minimum by then.
+// overloadProblems says what the calls of an overloaded node wait for. Work within the budget has been cut to its
+// minimum by then, but moves, restores and index builds are outside it.
 func overloadProblems(node string, o budget.Overload) []view.Problem {
 	const top = "fleetctl top"
 	var reason, remedy string
