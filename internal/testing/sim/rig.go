@@ -52,6 +52,9 @@ func rigPlan(seed uint64, c rig.Config) Plan {
 	if c.RowsOnDisk != nil {
 		p.rowsOnDisk = c.RowsOnDisk(seed)
 	}
+	if c.LargeTables && hasRecords(seed) {
+		p.rowsOnDisk = true
+	}
 	if c.FillsDisks || rig.Wide(seed) {
 		p.Faults |= Full
 	}

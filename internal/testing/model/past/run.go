@@ -65,6 +65,7 @@ func run(t rig.Target, c *Case, seed uint64) driver.Result {
 		Zones: Nodes, Names: objectNames, Traffic: c.settings.Traffic, FillsDisks: true, TrueClocks: seed%4 != 0,
 		Types: func(zone int) []group.Type { return []group.Type{r.programs[zone].Type} },
 	}
+	config.LargeTables = true
 	return rig.Play(&r.Run, t, seed, config, r, c.steps)
 }
 

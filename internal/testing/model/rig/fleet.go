@@ -48,6 +48,9 @@ type Config struct {
 	OneBuild func() bool
 	// RowsOnDisk chooses the seeds that keep even small tables on disk. By default, five of seven do.
 	RowsOnDisk func(seed uint64) bool
+	// LargeTables says that an object may get megabytes of rows. Nodes without memory then always have a disk for rows,
+	// because they would rightly reject further ones otherwise.
+	LargeTables bool
 	// Backups returns the settings of a node whenever it starts. Its store must wait only through x.
 	Backups func(zone int, x scheduler.Exec) fleet.Backups
 
