@@ -53,7 +53,8 @@ var agendaMutants = []Mutant{
 	},
 	{
 		Name: "a-postponed-member-is-never-due", Hazard: 215, Level: ByTest,
-		File: "internal/replica/engine/residency/unloaded.go", Old: "DueSinceStart = 1", New: "DueSinceStart = 0",
+		File: "internal/replica/engine/resting/resume.go",
+		Old:  "durable.IdleMark{}, residency.DueSinceStart", New: "durable.IdleMark{}, 0",
 		Why: "the simulator calls its groups", CaughtBy: "./fleet/fleettest -run ^TestHazard215_AStart",
 	},
 	{
