@@ -89,8 +89,9 @@ type Config struct {
 	// answers in that time, and at least 1,024. It refuses others at once with [group.ErrOverloaded], without sending them. Default 250 ms;
 	// negative: the client refuses none, although nodes still may.
 	OverloadDelay time.Duration
-	// CachedGroups is for how many groups the client remembers the leader and its session, with about 300 bytes each. A command for another
-	// group takes one more round trip. Default 100 000.
+	// CachedGroups is for how many groups the client remembers the leader and its session. Each takes about 50 bytes,
+	// and up to 100,000 that the client has called take 300 more. A command for another group takes one more round
+	// trip. Default 1,000,000.
 	CachedGroups int
 	// Dial opens the connections, for example through a proxy or a tunnel. It must end with ctx. Default: TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -172,7 +173,8 @@ func New(c Config) (*Client, error) {
 		return rawio.Conn(conn), err
 	}
 	client := &Client{
-		token: token, zone: c.Zone, timeout: cmp.Or(c.CallTimeout, 10*time.Second), groups: newGroups(cmp.Or(c.CachedGroups, 100_000)),
+		token: token, zone: c.Zone, timeout: cmp.Or(c.CallTimeout, 10*time.Second),
+		groups: newGroups(cmp.Or(c.CachedGroups, 1_000_000)),
 		// A Transport follows no redirects and uses no proxy, so only the chosen addresses see the token.
 		http: &http.Transport{
 			DialContext: dial, TLSHandshakeTimeout: connectTimeout,

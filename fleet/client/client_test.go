@@ -158,8 +158,9 @@ func TestAClientRegistersASessionOnlyIfItsCountIsRefused(t *testing.T) {
 	c.CountAhead(name)
 	is(t, 2)(add.Call(ctx, c, name, 1))
 	is(t, 3)(add.Call(ctx, c, name, 1))
-	if !c.Registered(name) || c.Cached() != 2 {
-		t.Errorf("registered: %t, with %d groups in the cache", c.Registered(name), c.Cached())
+	entries, hints := c.CacheSizes()
+	if !c.Registered(name) || entries != 2 || hints != 2 {
+		t.Errorf("registered: %t, with %d entries and %d hints", c.Registered(name), entries, hints)
 	}
 }
 

@@ -18,7 +18,20 @@ func (c *Client) Registered(name string) bool {
 func (c *Client) Cached() int {
 	c.groups.mu.Lock()
 	defer c.groups.mu.Unlock()
-	return len(c.groups.byName)
+	count := len(c.groups.hints.byHash)
+	for name := range c.groups.byName {
+		if c.groups.hints.get(name) == (hint{}) {
+			count++
+		}
+	}
+	return count
+}
+
+// CacheSizes returns how many entries and hints the client has.
+func (c *Client) CacheSizes() (entries, hints int) {
+	c.groups.mu.Lock()
+	defer c.groups.mu.Unlock()
+	return len(c.groups.byName), len(c.groups.hints.byHash)
 }
 
 // DrawLike gives a client that has made no call yet the token of another one, and makes sure that their owners differ.
@@ -65,5 +78,5 @@ func (c *Client) HasSession(name string) bool {
 	c.groups.mu.Lock()
 	defer c.groups.mu.Unlock()
 	e := c.groups.byName[name]
-	return e != nil && e.session != nil
+	return e != nil && e.session != nil || e == nil && c.groups.hints.get(name).session != 0
 }

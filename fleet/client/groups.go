@@ -18,6 +18,8 @@ const (
 	maxSlots = 1 << callstream.SlotBits
 	// maxRetained is how many commands of a group can still be repeated after their outcome stayed unknown.
 	maxRetained = 1024
+	// maxEntries is how many groups have an entry, of about 300 bytes. The others have only a hint.
+	maxEntries = 100_000
 )
 
 // groups is what a client knows about groups: their leaders, and its sessions with them. See session.Sessions for the other side.
@@ -27,10 +29,11 @@ const (
 type groups struct {
 	token uint64 // of all implicit sessions of the client
 	owner uint32 // tells them from those of a process with the same token
-	limit int
+	limit int    // of the entries
 
 	mu      sync.Mutex
 	byName  map[string]*entry
+	hints   hints
 	floor   uint64    // the highest count of the entries that were dropped
 	clock   uint64    // the fleet's clock, as a node has told it
 	clockAt time.Time // when
@@ -63,7 +66,10 @@ type opening struct {
 func newGroups(limit int) *groups {
 	var b [12]byte
 	rand.Read(b[:])
-	return &groups{token: binary.LittleEndian.Uint64(b[:]), owner: max(binary.LittleEndian.Uint32(b[8:]), 1), limit: limit, byName: make(map[string]*entry)}
+	return &groups{
+		token: binary.LittleEndian.Uint64(b[:]), owner: max(binary.LittleEndian.Uint32(b[8:]), 1),
+		limit: min(limit, maxEntries), byName: make(map[string]*entry), hints: newHints(limit),
+	}
 }
 
 func (g *groups) setClock(count uint64) {
@@ -78,15 +84,17 @@ func (g *groups) use(name string) (*entry, ident.NodeID) {
 	defer g.mu.Unlock()
 	e := g.byName[name]
 	if e == nil {
+		known := g.hints.get(name)
 		g.makeRoom()
 		e = &entry{count: g.floor}
+		e.complete(known)
 		g.byName[name] = e
 	}
 	e.users++
 	return e, e.leader
 }
 
-// makeRoom drops random entries that are not in use.
+// makeRoom turns random entries that are not in use into hints.
 func (g *groups) makeRoom() {
 	if len(g.byName) < g.limit {
 		return
@@ -94,6 +102,7 @@ func (g *groups) makeRoom() {
 	for name, e := range g.byName {
 		if e.users == 0 {
 			g.floor = max(g.floor, e.count)
+			g.hints.put(name, e.hint())
 			if delete(g.byName, name); len(g.byName) < g.limit {
 				return
 			}

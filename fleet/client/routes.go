@@ -15,6 +15,10 @@ const (
 	rereadAfter = time.Minute
 	// pageRetry is about how long it waits after a page has failed.
 	pageRetry = time.Second
+	// A client that knows manyRoutes reads a page only after missesPerPage misses. So in a large fleet, the pages cost
+	// the nodes less than the misses do, however many clients there are.
+	manyRoutes    = 100_000
+	missesPerPage = 64
 )
 
 // missRoute notes that a call did not know its leader.
@@ -28,10 +32,12 @@ func (c *Client) missRoute() {
 // readRoutes reads pages of routes until the client is closed.
 func (c *Client) readRoutes() {
 	for after := ""; c.life.Err() == nil; {
-		select {
-		case <-c.missed:
-		case <-c.life.Done():
-			return
+		for range c.groups.missesForPage() {
+			select {
+			case <-c.missed:
+			case <-c.life.Done():
+				return
+			}
 		}
 		s := c.awaitGuide()
 		if s == nil || c.groups.isFull() {
@@ -102,10 +108,20 @@ func (c *Client) askDirectory(s *stream, q *callstream.Request) *callstream.Dire
 	return a.Directory
 }
 
+// missesForPage returns how many calls must miss their leader before the next page is read.
+func (g *groups) missesForPage() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.hints.byHash) < manyRoutes {
+		return 1
+	}
+	return missesPerPage
+}
+
 func (g *groups) isFull() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return len(g.byName) >= g.limit
+	return g.hints.isFull()
 }
 
 func (g *groups) implicitToken() uint64 {
@@ -114,25 +130,17 @@ func (g *groups) implicitToken() uint64 {
 	return g.token
 }
 
-// learn adds routes while there is room. It replaces nothing that calls have found out: that is newer, and the slots
-// of a session may be in use.
+// learn adds routes while there is room.
 func (g *groups) learn(routes []callstream.Route) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, r := range routes {
-		e := g.byName[r.Name]
-		if e == nil {
-			if len(g.byName) >= g.limit {
-				continue
-			}
-			e = &entry{count: g.floor}
-			g.byName[r.Name] = e
+		known := hint{leader: r.Leader, group: r.Group, session: r.Session}
+		if e := g.byName[r.Name]; e != nil {
+			e.complete(known)
 		}
-		if e.leader == 0 {
-			e.leader = r.Leader
-		}
-		if e.session == nil && e.opening == nil && r.Session != 0 {
-			e.session = &session{Session: callstream.Session{Group: r.Group, ID: r.Session}}
+		if !g.hints.isFull() {
+			g.hints.put(r.Name, known)
 		}
 	}
 }
