@@ -13,9 +13,10 @@ import (
 //
 // It goes by the time of the groups, not by the monotonic clock, so that a leap of the clocks moves nothing.
 type agenda struct {
-	queue   duequeue.Queue[ident.GroupID] // guarded by Table.mu, like the next two
-	listing bool                          // not all members are listed yet
-	at      int64                         // monotonic time at which time was set
+	// Idle groups and those with work have a queue each, so that a backlog of one kind does not hold up the other.
+	idle, busy duequeue.Queue[ident.GroupID] // guarded by Table.mu, like the next two
+	listing    bool                          // not all members are listed yet
+	at         int64                         // monotonic time at which time was set
 	// time follows the time of the fleet, but like the time of a group it never goes back.
 	time     atomic.Int64
 	underWay atomic.Int32 // loads and elections that were begun here
@@ -30,11 +31,19 @@ const (
 	agendaRetry = 500 * time.Millisecond
 	// MaxUnderWay is how many members a node loads, or lets campaign, at a time. So when very many timers are due, they fire at the pace of the fleet.
 	MaxUnderWay = 512
-	// agendaLooks is how many members a node looks at with each heartbeat.
+	// agendaLooks is how many members of each queue a node looks at with each heartbeat.
 	agendaLooks = 16 * MaxUnderWay
 	// longestRetry is the most time between two looks at a member that is due.
 	longestRetry = 10 * time.Second
 )
+
+// queueOf returns the queue for a record with some work.
+func (a *agenda) queueOf(work Work) *duequeue.Queue[ident.GroupID] {
+	if work == NoWork {
+		return &a.idle
+	}
+	return &a.busy
+}
 
 // moveDue sets when a record is due, 0 for never.
 func (t *Table) moveDue(row *unloadedRow, due int64) {
@@ -42,10 +51,10 @@ func (t *Table) moveDue(row *unloadedRow, due int64) {
 		return
 	}
 	if row.Due != 0 {
-		duequeue.Remove(&t.agenda.queue, row.ticket)
+		duequeue.Remove(t.agenda.queueOf(row.Work), row.ticket)
 	}
 	if row.Due, row.waited = due, false; due != 0 {
-		row.ticket = duequeue.Add(&t.agenda.queue, row.group, due-int64(agendaLead))
+		row.ticket = duequeue.Add(t.agenda.queueOf(row.Work), row.group, due-int64(agendaLead))
 	}
 }
 
@@ -78,14 +87,14 @@ func (t *Table) Due(
 	}
 	now = max(now, fleet)
 	a.time.Store(now)
-	if a.at = monotonic; a.listing {
+	if a.at = monotonic; a.listing || room == (Room{}) {
 		return nil
 	}
 	slots := MaxUnderWay - int(a.underWay.Load())
-	for looks := agendaLooks; looks > 0 && len(load) < slots && room.Timers > 0; looks-- {
-		g, due := duequeue.First(&a.queue, now)
-		if !due {
-			break
+	lookAtFirst := func(queue *duequeue.Queue[ident.GroupID]) (found bool) {
+		g, due := duequeue.First(queue, now)
+		if !due || len(load) >= slots {
+			return false
 		}
 		next := t.unloaded.row(g)
 		again := min(max(agendaRetry, time.Duration(now-next.Due)/2), longestRetry) // also if the load fails
@@ -93,13 +102,18 @@ func (t *Table) Due(
 		case others < 0:
 		case others > 0 && !next.waited:
 			next.waited, again = true, time.Duration(others)*agendaRetry
-		case next.Work == HasEffects && room.Effects <= 0: // timers must not wait behind it
+		case next.Work == HasEffects && room.Effects <= 0: // transactions must not wait behind it
 			again = agendaRetry
 		default:
 			load = append(load, g)
 			room.take(next)
 		}
-		duequeue.Move(&a.queue, next.ticket, now+int64(again))
+		duequeue.Move(queue, next.ticket, now+int64(again))
+		return true
+	}
+	for looks, found := agendaLooks, true; looks > 0 && found; looks-- {
+		busy := lookAtFirst(&a.busy)
+		found = room.Timers > 0 && lookAtFirst(&a.idle) || busy
 	}
 	a.underWay.Add(int32(len(load)))
 	return load
@@ -121,7 +135,7 @@ func (t *Table) LookAtOverdue() {
 	now := t.agenda.time.Load()
 	for place := range uint32(t.unloaded.count + len(t.unloaded.free)) {
 		if row := t.unloaded.at(place); row.group != 0 && row.Due != 0 && row.Due-int64(agendaLead) <= now {
-			duequeue.Move(&t.agenda.queue, row.ticket, now)
+			duequeue.Move(t.agenda.queueOf(row.Work), row.ticket, now)
 		}
 	}
 }

@@ -114,6 +114,10 @@ func (t *Table) takeDelayed(g ident.GroupID) []Message {
 // adopt makes a draft the record.
 func (t *Table) adopt(row *unloadedRow, d *Draft) {
 	t.countTail(row.Tail, d.Tail)
+	if t.agenda.queueOf(row.Work) != t.agenda.queueOf(d.Work) {
+		t.moveDue(row, 0)
+		row.Work = d.Work
+	}
 	t.moveDue(row, d.Due)
 	row.Numbers = d.Numbers
 	if *t.unloaded.commonOf(row) != d.Common {
