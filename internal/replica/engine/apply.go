@@ -139,11 +139,7 @@ func (h *Calls) ChangeEffects(ctx context.Context, g ident.GroupID, c effects.Ch
 }
 
 // Postponed returns how many members with a quorum still wait to be loaded since the start. They may have effects.
-// It returns 0 while the log is full, because they are not loaded then.
 func (h *Calls) Postponed() (count int) {
-	if h.wal.Full() {
-		return 0
-	}
 	var waiting []ident.GroupID
 	v := h.members.View()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, _ *residency.Common) {

@@ -70,12 +70,13 @@ var recordMutants = []Mutant{
 	},
 	{
 		Name: "fold-keeps-the-term-of-its-snapshot", Hazard: 217, File: recordsFold,
-		Old: "entries[i], s.Term = e.Data, e.Term", New: "entries[i] = e.Data",
+		Old: "u.Index, tail.Term, int64", New: "u.Index, s.Term, int64",
 		CaughtBy: simulatedRecords,
 	},
 	{
 		Name: "fold-drops-the-last-entry", Hazard: 217, File: recordsFold,
-		Old: "entries[i], s.Term = e.Data, e.Term", New: "entries[i], s.Term = e.Data, e.Term\nentries[len(tail)-1] = nil",
+		Old:      "s = small.Snapshot",
+		New:      "s = small.Snapshot\nclear(tail.Entries[max(len(tail.Entries)-1, 0):])",
 		CaughtBy: simulatedRecords,
 	},
 	{

@@ -2,9 +2,7 @@ package records
 
 import (
 	"errors"
-	"math"
 
-	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
@@ -23,28 +21,16 @@ func (n *Node) ReadState(g ident.GroupID, u *residency.Unloaded) (s store.Snapsh
 			err = errNeedsLoad
 		}
 	}()
-	key := store.Key{Group: g, Member: u.Common.Member}
-	small := n.Disk.OpenSmall(key)
-	if small == nil || small.Index > u.Index || n.Disk.Rows.Has(key) {
+	small, tail, ok := n.Disk.OpenFoldable(store.Key{Group: g, Member: u.Common.Member}, u.Index)
+	if !ok {
 		return s, nil, errNeedsLoad
 	}
 	s = small.Snapshot
-	tail, err := n.Disk.Log.Entries(durable.LogKey(key), s.Index+1, u.Index+1, math.MaxUint64)
-	if err != nil || s.Index+uint64(len(tail)) != u.Index {
-		return s, nil, errNeedsLoad
-	}
-	entries := make([][]byte, len(tail))
-	for i, e := range tail {
-		if consensus.EntryKind(e.Kind) == consensus.EntryConfig {
-			return s, nil, errNeedsLoad
-		}
-		entries[i], s.Term = e.Data, e.Term
-	}
 	id, err := n.Identity(g, u)
 	if err == nil {
-		body, err = rsm.Fold(id, small.Body.Bytes(), s.Index, entries)
+		body, err = rsm.Fold(id, small.Body.Bytes(), s.Index, tail.Entries)
 	}
-	s.Index, s.Size, s.CRC = u.Index, int64(len(body)), 0
+	s.Index, s.Term, s.Size, s.CRC = u.Index, tail.Term, int64(len(body)), 0
 	return s, body, err
 }
 
