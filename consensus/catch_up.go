@@ -2,8 +2,8 @@ package consensus
 
 import "slices"
 
-// A CatchUp sends one follower the entries that it lacks, while the leader sleeps or rests without a Core. It first
-// asks where the follower's log ends, and then sends the rest in one message. These are the messages that the leader
+// A CatchUp sends one follower what it lacks, while the leader sleeps or rests without a Core. It first asks where the
+// follower's log ends, and then sends the rest or a snapshot in one message. These are the messages that the leader
 // would send if it were awake, so a follower cannot tell the difference, and they stay valid however late they arrive.
 //
 // The leader's whole log must be committed, and must end with an entry of its term.
@@ -33,6 +33,14 @@ func (u *CatchUp) Append(index, term uint64, entries []Entry) Message {
 	return Message{
 		Kind: MsgAppend, From: u.Leader, To: u.Follower.ID, Term: u.Term, Index: index, LogTerm: term,
 		Entries: entries, Commit: u.Last, Context: u.Round,
+	}
+}
+
+// Snapshot returns the message for the leader's state at the end of its log.
+func (u *CatchUp) Snapshot(config Configuration, configIndex uint64) Message {
+	return Message{
+		Kind: MsgSnapshot, From: u.Leader, To: u.Follower.ID, Term: u.Term, Commit: u.Last, Context: u.Round,
+		Snapshot: &SnapshotMeta{Index: u.Last, Term: u.Term, Config: config, ConfigIndex: configIndex},
 	}
 }
 

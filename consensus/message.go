@@ -78,8 +78,8 @@ type Message struct {
 	Entries []Entry
 	// Snapshot is set in MsgSnapshot only.
 	Snapshot *SnapshotMeta
-	// Note is for the caller, who may add a few bytes to a message that it sends. The protocol ignores them. Releases
-	// before 9 cannot decode a message with a note.
+	// Note is for the caller, who may add bytes of its own to a message that it sends. The protocol ignores them.
+	// Releases before 9 cannot decode a message with a note.
 	Note []byte
 }
 

@@ -1,7 +1,7 @@
 package consensus
 
 // A Record is a voter that follows without a Core. It knows only where its log ends, so a caller can keep very many of
-// them. It stores entries, answers heartbeats and grants votes, exactly as a Core in its place would.
+// them. It stores entries and snapshots, answers heartbeats and grants votes, exactly as a Core in its place would.
 //
 // A Record has no clock and cannot read its log. So it never campaigns, refuses a vote or removes an entry, and it
 // leaves every message that may need one of these to a Core. Like a member that sleeps, it relies on its caller to
@@ -15,6 +15,8 @@ type Record struct {
 	Leader MemberID
 	// Last and LastTerm describe the last entry of the log, which is durable.
 	Last, LastTerm uint64
+	// ConfigIndex is the index of the configuration, as in Core.ConfigIndex.
+	ConfigIndex uint64
 	// Round is the last round of Leader that the member has heard of.
 	Round uint64
 	// PromiseTicks is Core.PromiseTicks. A Record that makes promises never votes, since it cannot tell when they end.
@@ -27,8 +29,10 @@ type RecordStep struct {
 	Next Record
 	// Entries continue the log. They belong to the message.
 	Entries []Entry
-	// Sync says that Entries and Next.State must be durable before Reply is sent, and before Next gets another message.
-	// Otherwise at most the commit index has changed, which the caller may write at any time.
+	// Installs says that the snapshot of the message replaces the whole log. The term and the vote stay the same.
+	Installs bool
+	// Sync says that Entries or the snapshot, and Next.State, must be durable before Reply is sent, and before Next gets
+	// another message. Otherwise at most the commit index has changed, which the caller may write at any time.
 	Sync bool
 	// Reply must be sent, unless its Kind is 0.
 	Reply Message
@@ -46,7 +50,7 @@ func (c *Core) Record() (Record, bool) {
 	}
 	return Record{
 		ID: c.cfg.ID, State: c.state, Leader: c.leader, Last: c.log.last, LastTerm: c.log.lastTerm(),
-		Round: c.leaderRound, PromiseTicks: uint64(c.PromiseTicks()),
+		ConfigIndex: c.ConfigIndex(), Round: c.leaderRound, PromiseTicks: uint64(c.PromiseTicks()),
 	}, true
 }
 
@@ -67,6 +71,8 @@ func (r *Record) Step(m *Message) (s RecordStep, ok bool) {
 	switch m.Kind {
 	case MsgAppend:
 		ok = s.follow(m) && s.appendEntries(m)
+	case MsgSnapshot:
+		ok = m.Term == term && s.follow(m) && s.install(m)
 	case MsgHeartbeat:
 		ok = s.follow(m) && s.answerHeartbeat(m)
 	case MsgSleep:
@@ -77,7 +83,7 @@ func (r *Record) Step(m *Message) (s RecordStep, ok bool) {
 		ok = s.grantVote(m)
 	}
 	next := &s.Next.State
-	s.Sync = len(s.Entries) > 0 || next.Term != r.State.Term || next.Vote != r.State.Vote
+	s.Sync = len(s.Entries) > 0 || s.Installs || next.Term != r.State.Term || next.Vote != r.State.Vote
 	return s, ok
 }
 
@@ -130,6 +136,17 @@ func (s *RecordStep) appendEntries(m *Message) bool {
 	end := m.Index + uint64(len(m.Entries))
 	r.State.Commit = max(r.State.Commit, min(m.Commit, end))
 	s.reply(m, Message{Kind: MsgAppendReply, Index: max(end, r.State.Commit)})
+	return true
+}
+
+// install accepts a snapshot that is beyond the end of the log, and has the same members.
+func (s *RecordStep) install(m *Message) bool {
+	r, meta := &s.Next, m.Snapshot
+	if meta.Index <= r.Last || meta.Term < r.LastTerm || meta.ConfigIndex != r.ConfigIndex {
+		return false
+	}
+	r.Last, r.LastTerm, r.State.Commit, s.Installs = meta.Index, meta.Term, meta.Index, true
+	s.reply(m, Message{Kind: MsgAppendReply, Index: meta.Index})
 	return true
 }
 

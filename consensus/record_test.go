@@ -13,7 +13,7 @@ var CheckRecord func(
 ) (accepted bool, err error)
 
 // recordKinds are the kinds of messages that a Record may accept.
-var recordKinds = []MessageKind{MsgAppend, MsgHeartbeat, MsgSleep, MsgPreVote, MsgVote}
+var recordKinds = []MessageKind{MsgAppend, MsgSnapshot, MsgHeartbeat, MsgSleep, MsgPreVote, MsgVote}
 
 // checkRecord compares a member's Record with its Core, for a message that is about to arrive.
 func (c *cluster) checkRecord(n *testNode, m *Message) {
@@ -79,6 +79,10 @@ func TestHazard293_WhatARecordLeavesToACore(t *testing.T) {
 	uncommitted, led := leaderless, leaderless
 	uncommitted.State.Commit, led.Leader = 6, 1
 	config := voters(1, 2, 3)
+	snapshot := func(term uint64, meta SnapshotMeta) Message {
+		meta.Config = config
+		return Message{Kind: MsgSnapshot, From: 1, Term: term, Snapshot: &meta}
+	}
 	for name, c := range map[string]struct {
 		record  Record
 		message Message
@@ -96,6 +100,10 @@ func TestHazard293_WhatARecordLeavesToACore(t *testing.T) {
 			Kind: MsgAppend, From: 1, Term: 3, Index: 7, LogTerm: 3,
 			Entries: []Entry{{Index: 8, Term: 3, Kind: EntryConfig, Data: config.AppendBinary(nil)}},
 		}},
+		"a snapshot of other members":     {follower, snapshot(3, SnapshotMeta{Index: 9, Term: 3, ConfigIndex: 8})},
+		"a snapshot within its log":       {follower, snapshot(3, SnapshotMeta{Index: 7, Term: 3})},
+		"a snapshot of an earlier term":   {follower, snapshot(3, SnapshotMeta{Index: 9, Term: 2})},
+		"a snapshot that begins a term":   {follower, snapshot(4, SnapshotMeta{Index: 9, Term: 4})},
 		"a vote with uncommitted entries": {uncommitted, Message{Kind: MsgVote, From: 2, Term: 4, Index: 7, LogTerm: 3}},
 		"a vote against its leader":       {led, Message{Kind: MsgVote, From: 2, Term: 4, Index: 7, LogTerm: 3}},
 		"a pre-vote against its leader":   {led, Message{Kind: MsgPreVote, From: 2, Term: 4, Index: 7, LogTerm: 3}},

@@ -5,11 +5,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
-	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
 // A group also sleeps while some of its nodes are gone, and liveness.Behind remembers them. When one is back, package
@@ -84,6 +82,14 @@ func (h *catchUpHost) plan(g ident.GroupID, node uint64) (c consensus.CatchUp, n
 	return c, nil, false
 }
 
+func (h *catchUpHost) State(g ident.GroupID, c *consensus.CatchUp, note []byte) (consensus.Message, bool) {
+	_, u := h.find(g)
+	if u == nil {
+		return consensus.Message{}, false
+	}
+	return h.records.StateMessage(g, u, c, note)
+}
+
 func (h *catchUpHost) Wake(g ident.GroupID) {
 	if !h.directory.catchesUp(g) {
 		return
@@ -146,10 +152,8 @@ func (l *eventLoop) recordCaughtUp(g ident.GroupID, u *residency.Unloaded, c *co
 	h.Health.behind.Set(g, others, h.Health.gone)
 	if others != nil {
 		h.Health.behind.SetNote(g, note)
-	} else if note != nil && (*recordDriver)(l).TakesWrites() && h.members.IsOnDisk(g) {
-		state := durable.LogState(consensus.HardState{Term: c.Term, Vote: u.Common.Vote, Commit: c.Last})
-		state.Mark = records.ReadOutlook(note).LogMark()
-		l.openBatch().Append(durable.LogKey(store.Key{Group: g, Member: u.Common.Member}), &state, nil)
+	} else if note != nil {
+		l.records.Mark(g, u, c, records.ReadOutlook(note))
 	}
 	return true
 }

@@ -134,16 +134,13 @@ func TestHazard119_ACatchUpFallsBackToWakingTheGroup(t *testing.T) {
 			}
 		})
 	})
-	t.Run("the node lacks more than a tail", func(t *testing.T) {
+	t.Run("the leader is in memory, and the node lacks more than a tail", func(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
-			o := newSleepyObject(t)
-			names := make([]string, 40)
-			for i := range names {
-				names[i] = "step"
-			}
-			last := o.missCalls(names...)
+			o := newObjectWith(t, group.Config{ElectionTimeout: time.Second, UnloadAfter: 20 * time.Second}, 0)
+			last := o.missCalls(moreThanATail()...)
 			o.start(3)
 			o.awaitCaughtUp(last)
+			o.wantLocal(3)
 		})
 	})
 }

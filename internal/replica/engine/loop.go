@@ -373,8 +373,12 @@ func (l *eventLoop) step(in *inMessage) {
 		l.host.log.Warn("a consensus message cannot be read and was dropped", "group", m.spec.Name, "peer", in.from, "error", err)
 		return
 	}
-	if msg.To != consensus.MemberID(m.spec.Member) || msg.Snapshot != nil {
-		return // for a former member of this node, or a snapshot without its body
+	if msg.To != consensus.MemberID(m.spec.Member) {
+		return // for a former member of this node
+	}
+	if msg.Snapshot != nil {
+		m.receiveSmallState(in.from, *msg)
+		return
 	}
 	if !m.routes.SpeaksFor(m.core, in.from, msg.From) {
 		l.host.log.Debug("a message of a member came from another node and was dropped", "group", m.spec.Name, "peer", in.from, "member", msg.From)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/records"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/snapshotlimit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
@@ -140,6 +142,23 @@ func (h *Snapshots) Snapshot(from ident.NodeID, header []byte, body io.Reader) e
 		return ErrStopped
 	}
 	return nil
+}
+
+// receiveSmallState takes a snapshot whose body is in its message, see records.Node.StateMessage. It runs on the event
+// loop.
+func (m *member) receiveSmallState(from ident.NodeID, msg consensus.Message) {
+	_, state := records.SplitNote(&msg)
+	if len(state) == 0 {
+		return
+	}
+	h, body := m.host, bytes.NewReader(bytes.Clone(state))
+	msg.Note, msg.Entries = nil, nil // they belong to the event loop
+	h.snapshotWorkers.Push(func() {
+		s := h.disk.ReceiveFor(h.ctx, m.spec.Key(), body, false)
+		if s.Err == nil && !m.loop.call(func() { m.snapshotReceived(from, msg, s) }) {
+			s.Writer.Abort()
+		}
+	})
 }
 
 // snapshotReceived installs a received snapshot if the core accepts it. It runs on the event loop.

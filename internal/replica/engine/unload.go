@@ -268,7 +268,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, effectsWait time.D
 	if !m.disk.Mark().Recorded && m.disk.ChangedLease() == nil {
 		u.Origin = residency.OriginOf(&m.spec)
 	}
-	if m.leadsWithoutSome() && !m.log.unlogged {
+	if m.leadsWithoutSome() {
 		if o := m.outlookForLog(); o.Kind == records.Idle {
 			h.Health.behind.SetNote(m.spec.Group, o.AppendTo(nil))
 		}

@@ -73,6 +73,8 @@ func compareStep(core *consensus.Core, m *consensus.Message, step *consensus.Rec
 		return fmt.Errorf("a core becomes %+v and the record %+v", next, step.Next)
 	case !slices.EqualFunc(did.entries, step.Entries, sameEntry):
 		return fmt.Errorf("a core writes %v and the record %v", did.entries, step.Entries)
+	case did.installed != step.Installs:
+		return fmt.Errorf("a core installs a snapshot: %t, and the record: %t", did.installed, step.Installs)
 	case did.synced != step.Sync:
 		return fmt.Errorf("a core syncs: %t, and the record: %t", did.synced, step.Sync)
 	case !sameReply(did.replies, &step.Reply, step.Next.Last):
@@ -83,9 +85,9 @@ func compareStep(core *consensus.Core, m *consensus.Message, step *consensus.Rec
 
 // A reaction is what a core has done until it had no more output.
 type reaction struct {
-	entries []consensus.Entry
-	synced  bool
-	replies []consensus.Message
+	entries           []consensus.Entry
+	synced, installed bool
+	replies           []consensus.Message
 }
 
 func stepAndDrain(core *consensus.Core, m *consensus.Message) (reaction, error) {
@@ -114,6 +116,7 @@ func drain(core *consensus.Core) (did reaction) {
 		}
 		if o.Write.Ticket != 0 {
 			did.entries, did.synced = append(did.entries, o.Write.Entries...), true
+			did.installed = did.installed || o.Write.Install != nil
 			core.Persisted(o.Write.Ticket)
 		}
 	}

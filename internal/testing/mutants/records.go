@@ -64,7 +64,7 @@ var recordMutants = []Mutant{
 		CaughtBy: simulatedRecords,
 	},
 	{
-		Name: "fold-deletes-the-log-without-a-snapshot", Hazard: 217, File: "internal/replica/engine/records/sweep.go",
+		Name: "fold-deletes-the-log-without-a-snapshot", Hazard: 217, File: "internal/replica/engine/records/rewrite.go",
 		Old: "range n.Disk.CommitAll(snapshots)", New: "range make([]error, len(snapshots))",
 		CaughtBy: simulatedRecords,
 	},

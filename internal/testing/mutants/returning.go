@@ -36,4 +36,18 @@ var returnMutants = []Mutant{
 		Why:      "an answer to the predecessor would have to reach the successor during a read",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard293_ALeaderLeadsOn",
 	},
+	{
+		Name: "record-accepts-a-state-with-other-settings", Hazard: 119, File: "internal/replica/engine/records/install.go",
+		Level: ByTest,
+		Old:   " && was == is", New: " && (was == is || true)",
+		Why:      "few seeds change the settings of an object while a node is down",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard119_OnlyALoadedMember",
+	},
+	{
+		Name: "accepted-state-keeps-the-old-log", Hazard: 119, File: "internal/replica/engine/records/rewrite.go",
+		Level: ByTest,
+		Old:   "if fold.Unlogged {", New: "if fold.Unlogged && !installed {",
+		Why:      "it only makes the next start load the member",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard119_ARecordAcceptsTheState",
+	},
 }

@@ -32,11 +32,11 @@ const (
 	stragglers = batchSize / 8
 	// timeout is how long a group is in flight at most. One whose follower has not answered is then woken.
 	timeout = time.Second
-	// mostBytes limits the entries of one message. A follower that lacks more gets them from the woken leader.
+	// mostBytes limits the entries of one message. A follower that lacks more gets the state instead.
 	mostBytes = 64 << 10
 )
 
-// A Host is what a Sender needs from its node. No method may block, and any goroutine may call them.
+// A Host is what a Sender needs from its node. Any goroutine may call its methods, and only State may block.
 type Host interface {
 	// HasNext reports whether Next may return something. It is never called while Next runs.
 	HasNext() bool
@@ -47,6 +47,8 @@ type Host interface {
 	// Begin leads to exactly one call of Push, Wake or Skip for a group.
 	Begin(ident.GroupID)
 	Send(to ident.NodeID, g ident.GroupID, msg consensus.Message)
+	// State returns the message with the whole state of a leader, or false if the leader must be woken to send it.
+	State(g ident.GroupID, c *consensus.CatchUp, note []byte) (consensus.Message, bool)
 	// Wake wakes a group, which it loads if necessary.
 	Wake(ident.GroupID)
 	// CaughtUp reports a complete CatchUp.
@@ -261,7 +263,7 @@ func (f *flight) endsWith(from ident.NodeID, msg *consensus.Message) bool {
 	return false
 }
 
-// sendLacking sends entries to the followers that have said where their logs end.
+// sendLacking supplies the followers that have said where their logs end.
 func (s *Sender) sendLacking() {
 	for {
 		s.mu.Lock()
@@ -271,14 +273,26 @@ func (s *Sender) sendLacking() {
 		if len(all) == 0 {
 			return
 		}
-		for _, l := range all {
-			if entries := s.read(&l); entries != nil {
-				s.send(l.group, l.flight, l.flight.Append(l.index, l.term, entries))
-			} else {
-				s.wakeInstead(l.group, l.flight)
-			}
+		for i := range all {
+			s.supply(&all[i])
 		}
 	}
+}
+
+// supply sends a follower the entries that it lacks, or else the leader's state.
+func (s *Sender) supply(l *lack) {
+	f := l.flight
+	if entries := s.read(l); entries != nil {
+		s.send(l.group, f, f.Append(l.index, l.term, entries))
+		return
+	}
+	if l.index < f.Last { // only a core can repair a log that is as long as the leader's
+		if msg, ok := s.Host.State(l.group, &f.CatchUp, f.note); ok {
+			s.Host.Send(ident.NodeID(f.Follower.Node), l.group, msg)
+			return
+		}
+	}
+	s.wakeInstead(l.group, f)
 }
 
 func (s *Sender) wakeInstead(g ident.GroupID, f *flight) {

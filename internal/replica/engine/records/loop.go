@@ -80,7 +80,7 @@ type step struct {
 	tellsCommit bool // the message has a commit index
 }
 
-// A Write is the step of a record in a batch of the log.
+// A Write is the step of a record that is not durable yet.
 type Write struct {
 	write *residency.Write
 	step  step
@@ -93,11 +93,17 @@ func (l *Loop) Step(g ident.GroupID, m residency.Message) bool {
 	if msg.Decode(m.Body) != nil || !allOrdinary(msg.Entries) {
 		return false
 	}
-	outlook, mayWrite := ReadOutlook(msg.Note), l.Driver.TakesWrites()
+	note, state := SplitNote(msg)
+	outlook, mayWrite := ReadOutlook(note), l.Driver.TakesWrites()
+	if msg.Kind == consensus.MsgSnapshot && (outlook.Kind != Idle || len(state) == 0) {
+		return false
+	}
 	outcome, w := l.Node.Members.Step(g, m, &l.draft, func() residency.Outcome {
 		switch {
 		case !mayWrite || outlook.Kind == Unusual || !l.decide(&m, &outlook):
 			return residency.NeedsLoad
+		case l.step.Installs:
+			return residency.NeedsSnapshot
 		case l.step.Sync:
 			return residency.NeedsSync
 		}
@@ -110,6 +116,8 @@ func (l *Loop) Step(g ident.GroupID, m residency.Message) bool {
 	case residency.NeedsSync:
 		l.write(g, &l.step)
 		l.Driver.Await(Write{w, l.step})
+	case residency.NeedsSnapshot:
+		l.install(g, &Write{w, l.step}, &outlook, state)
 	}
 	return outcome != residency.NeedsLoad
 }
@@ -158,6 +166,10 @@ func (l *Loop) decide(m *residency.Message, outlook *Outlook) bool {
 		}
 	}
 	d.SetRaft(next)
+	if s.Installs {
+		l.adopt(outlook) // the snapshot takes the mark
+		return true
+	}
 	if len(s.Entries) > 0 {
 		d.Work = residency.WorkUnknown
 	}

@@ -47,6 +47,8 @@ type Node struct {
 
 	Polls Polls
 
+	rewrites rewrites
+
 	budget atomic.Int64 // bytes of memory for the tails
 
 	mu       sync.Mutex
@@ -121,8 +123,7 @@ func (n *Node) sparesBehind() bool {
 // foldAll folds the tails of some records in one transaction. It returns false if the next batch must wait, because
 // members are being loaded for this one or a write has failed.
 func (n *Node) foldAll(groups []ident.GroupID) (goOn bool) {
-	var keys []store.Key
-	var snapshots []durable.Prepared
+	var batch []prepared
 	goOn = true
 	spares := n.sparesBehind()
 	for _, g := range groups {
@@ -135,7 +136,7 @@ func (n *Node) foldAll(groups []ident.GroupID) (goOn bool) {
 		}
 		key := store.Key{Group: g, Member: u.Common.Member}
 		if s, err := n.fold(g, u); err == nil {
-			keys, snapshots = append(keys, key), append(snapshots, s)
+			batch = append(batch, prepared{Folded{Key: key}, s})
 			continue
 		}
 		if goOn = false; !n.Memory.RefusesLoads(1) {
@@ -143,33 +144,5 @@ func (n *Node) foldAll(groups []ident.GroupID) (goOn bool) {
 		}
 		n.OnLoop(Folded{Key: key})
 	}
-	for i, err := range n.Disk.CommitAll(snapshots) {
-		f := Folded{Key: keys[i]}
-		if err == nil {
-			f.size = snapshots[i].Header.Size
-		}
-		goOn = goOn && err == nil
-		n.OnLoop(f)
-	}
-	return goOn
-}
-
-// Folded is the end of one record's fold.
-type Folded struct {
-	Key  store.Key
-	size int64 // of the new snapshot, 0 if there is none
-}
-
-// Folded deletes the log that a snapshot has replaced, and handles the messages that have waited. Unless it returns
-// nil, the caller begins the load that has waited.
-func (l *Loop) Folded(f Folded) (load *residency.Unloaded) {
-	g, deletes := f.Key.Group, f.size > 0 && !l.Node.Disk.Log.Full()
-	if deletes {
-		l.Driver.Batch().Delete(durable.LogKey(f.Key))
-	}
-	waiting, load := l.Node.Members.Folded(g, residency.Fold{Size: f.size, Unlogged: deletes})
-	for _, m := range waiting {
-		l.Driver.Redeliver(g, m)
-	}
-	return load
+	return n.commit(batch) && goOn
 }

@@ -15,7 +15,7 @@ const (
 
 	// In these stages it is a record too, and its messages wait unless it is Stuck.
 	Writing // entries or a vote are on their way to the log
-	Folding // its tail becomes a snapshot
+	Folding // a new snapshot replaces its log
 	Held    // it moves to another node in a batch
 	Loading // a load worker makes its core and its state
 	Stuck   // the program does not return from its load, so nobody waits

@@ -35,7 +35,8 @@ func (d *Draft) Raft() consensus.Record {
 	c := &d.Common
 	return consensus.Record{
 		ID: consensus.MemberID(c.Member), State: consensus.HardState{Term: c.Term, Vote: c.Vote, Commit: d.Index},
-		Leader: c.Leader, Last: d.Last(), LastTerm: c.LastTerm, Round: d.Round, PromiseTicks: c.Promise,
+		Leader: c.Leader, Last: d.Last(), LastTerm: c.LastTerm, ConfigIndex: d.ConfigIndex, Round: d.Round,
+		PromiseTicks: c.Promise,
 	}
 }
 
@@ -53,7 +54,8 @@ const (
 	NeedsLoad Outcome = iota // the record cannot handle it, or the member is no record
 	Delayed                  // it waits until the record's write or fold has ended
 	Handled
-	NeedsSync // the caller writes to the log, and then calls Synced
+	NeedsSync     // the caller writes to the log, and then calls Synced
+	NeedsSnapshot // the caller stores a snapshot, and then calls Folded
 )
 
 // A Write is a step of a record that is not durable yet.
@@ -66,7 +68,7 @@ type Write struct {
 func (w *Write) Group() ident.GroupID { return w.group }
 
 // Step passes a message to a record. decide gets the record's values in d, may change them, and returns any Outcome
-// but Delayed. It runs while the table is locked. The Write is nil unless the outcome is NeedsSync.
+// but Delayed. It runs while the table is locked. The Write is nil unless something must become durable.
 //
 // Step, Synced and Folded run on the event loop of the group.
 func (t *Table) Step(g ident.GroupID, m Message, d *Draft, decide func() Outcome) (Outcome, *Write) {
@@ -87,6 +89,10 @@ func (t *Table) Step(g ident.GroupID, m Message, d *Draft, decide func() Outcome
 	outcome := decide()
 	if outcome == Handled {
 		t.adopt(row, d)
+	}
+	if outcome == NeedsSnapshot {
+		row.become(Folding)
+		return outcome, &Write{g, *d}
 	}
 	if outcome != NeedsSync {
 		return outcome, nil

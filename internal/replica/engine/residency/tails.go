@@ -91,10 +91,20 @@ func (t *Table) WithTails() []ident.GroupID {
 // BeginFold gives the caller the disk of a record whose tail is committed, and returns the record, or else nil. Until
 // Folded, its messages and loads wait.
 func (t *Table) BeginFold(g ident.GroupID) *Unloaded {
+	return t.beginFoldIf(g, func(row *unloadedRow) bool { return row.Tail > 0 })
+}
+
+// BeginMark is BeginFold for a record whose log ends at an index and was deleted, so that only its snapshot can take
+// a mark.
+func (t *Table) BeginMark(g ident.GroupID, index uint64) *Unloaded {
+	return t.beginFoldIf(g, func(row *unloadedRow) bool { return t.unloaded.commonOf(row).Unlogged && row.Index == index })
+}
+
+func (t *Table) beginFoldIf(g ident.GroupID, wanted func(*unloadedRow) bool) *Unloaded {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	row := t.unloaded.row(g)
-	if row == nil || row.stage != OnDisk || row.Tail == 0 || row.Open > 0 || row.Work == WorkUnknown || t.closed() {
+	if row == nil || row.stage != OnDisk || !wanted(row) || row.Open > 0 || row.Work == WorkUnknown || t.closed() {
 		return nil
 	}
 	row.become(Folding)
@@ -103,8 +113,9 @@ func (t *Table) BeginFold(g ident.GroupID) *Unloaded {
 
 // A Fold is the result of folding a tail.
 type Fold struct {
-	Size     int64 // of the new snapshot, which is durable. 0 if there is none
-	Unlogged bool  // the caller deletes the log
+	Size     int64  // of the new snapshot, which is durable. 0 if there is none
+	Unlogged bool   // the caller deletes the log
+	Step     *Write // that has needed the snapshot, or nil
 }
 
 // Folded ends a fold, and returns the messages that have waited for it. Unless load is nil, the caller begins the load
@@ -113,6 +124,9 @@ func (t *Table) Folded(g ident.GroupID, f Fold) (waiting []Message, load *Unload
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	row := t.unloaded.row(g)
+	if f.Size > 0 && f.Step != nil {
+		t.adopt(row, &f.Step.next)
+	}
 	if f.Size > 0 {
 		row.Size = f.Size
 	}

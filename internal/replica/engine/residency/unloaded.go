@@ -99,12 +99,12 @@ func (u *Unloaded) Rested() consensus.Rested {
 	return r
 }
 
-// CatchUp returns the consensus.CatchUp for the voter on a node, if the record leads an idle object and has a log.
+// CatchUp returns the consensus.CatchUp for the voter on a node, if the record leads an idle object.
 func (u *Unloaded) CatchUp(node ident.NodeID) (consensus.CatchUp, bool) {
 	c, voters := u.Common, u.AppendVoters(make([]consensus.Member, 0, 9))
 	i := slices.IndexFunc(voters, func(v consensus.Member) bool { return ident.NodeID(v.Node) == node })
 	settled := c.Follows && c.LastTerm == c.Term && !c.Changing && u.Open == 0 && u.Work == NoWork
-	if i < 0 || !c.Leads() || !settled || c.Unlogged {
+	if i < 0 || !c.Leads() || !settled {
 		return consensus.CatchUp{}, false
 	}
 	return consensus.CatchUp{Leader: c.Leader, Follower: voters[i], Term: c.Term, Last: u.Index, Round: u.Round}, true
