@@ -42,9 +42,9 @@ func (h *loader) connectRecords() {
 	h.records = records.Node{
 		ID: h.node, Members: &h.members, Memory: &h.memory, Peers: &h.health.peers, Disk: &h.disk,
 		RoughNow: h.clock.RoughNow, Identity: h.identityOf, LoadToFold: h.fold, OnLoop: h.folded,
-		Behind: &h.health.behind,
-		Load:   func(g ident.GroupID) { h.load(g, false, 0, func(error) {}) },
-		Go:     func(f func()) { h.loadWorkers.Push(f) },
+		Behind: &h.health.behind, LoadFor: h.deliver,
+		Load: func(g ident.GroupID) { h.load(g, false, 0, func(error) {}) },
+		Go:   func(f func()) { h.loadWorkers.Push(f) },
 		LeaderChanged: func(g ident.GroupID) {
 			if _, u := h.find(g); u != nil {
 				h.directory.reportUnloaded(g, u)

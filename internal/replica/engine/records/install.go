@@ -45,16 +45,20 @@ func SplitNote(m *consensus.Message) (outlook, state []byte) {
 	return m.Note[n:][:size], m.Note[n:][size:]
 }
 
-// install stores the state of the present message. If that fails, the leader gets no answer, and wakes the group.
-func (l *Loop) install(g ident.GroupID, w *Write, outlook *Outlook, state []byte) {
+// An install is the step of a record that accepts a state.
+type install struct {
+	Write
+	message residency.Message // for the loaded member, if the record cannot store the state after all
+}
+
+// install stores the state of the message that is being stepped.
+func (l *Loop) install(g ident.GroupID, w Write, m residency.Message, outlook *Outlook, state []byte) {
 	n, meta, next := l.Node, l.message.Snapshot, &w.step.Next
 	key := store.Key{Group: g, Member: ident.MemberID(next.ID)}
-	header := store.Snapshot{
-		Index: meta.Index, Term: meta.Term, Config: meta.Config.AppendBinary(nil), ConfigIndex: meta.ConfigIndex,
-		VoteTerm: next.State.Term, Vote: uint64(next.State.Vote), Idle: true, Due: outlook.Mark, Size: int64(len(state)),
-	}
-	state = bytes.Clone(state)
-	n.rewriteSoon(rewrite{Folded{Key: key, install: w}, func() (durable.Prepared, error) {
+	written := durable.Written{Size: int64(len(state)), Mark: durable.IdleMark{Index: meta.Index, Due: outlook.Mark}}
+	header := written.Header(*meta, durable.VoteOf(next.State))
+	m.Body, state = bytes.Clone(m.Body), bytes.Clone(state)
+	n.rewriteSoon(rewrite{Folded{Key: key, install: &install{w, m}}, func() (durable.Prepared, error) {
 		if n.lacksSpace() || n.Disk.Rows.Has(key) || !n.hasSettingsOf(key, state) {
 			return durable.Prepared{}, errNeedsLoad
 		}

@@ -117,7 +117,7 @@ func (l *Loop) Step(g ident.GroupID, m residency.Message) bool {
 		l.write(g, &l.step)
 		l.Driver.Await(Write{w, l.step})
 	case residency.NeedsSnapshot:
-		l.install(g, &Write{w, l.step}, &outlook, state)
+		l.install(g, Write{w, l.step}, m, &outlook, state)
 	}
 	return outcome != residency.NeedsLoad
 }

@@ -16,8 +16,8 @@ import (
 // Folded is the end of one record's Folding stage.
 type Folded struct {
 	Key     store.Key
-	size    int64  // of the new snapshot, 0 if there is none
-	install *Write // the step that has brought the snapshot, or nil
+	size    int64    // of the new snapshot, 0 if there is none
+	install *install // the step that has brought the snapshot, or nil
 }
 
 // prepared is a snapshot that the store has yet to commit.
@@ -107,6 +107,8 @@ func (l *Loop) Folded(f Folded) (load *residency.Unloaded) {
 	if installed {
 		l.Driver.Journal(g)
 		l.finish(g, &f.install.step)
+	} else if f.install != nil {
+		l.Node.LoadFor(g, f.install.message)
 	}
 	for _, m := range waiting {
 		l.Driver.Redeliver(g, m)

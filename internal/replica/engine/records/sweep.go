@@ -39,6 +39,8 @@ type Node struct {
 	LeaderChanged func(ident.GroupID)
 	// Load loads a member. After an error, the next message does.
 	Load func(ident.GroupID)
+	// LoadFor loads a member, and then passes it a message.
+	LoadFor func(ident.GroupID, residency.Message)
 	// LoadToFold loads a member only so that it applies its tail and takes a snapshot.
 	LoadToFold func(ident.GroupID)
 	// Go runs a function that may wait for the disk, and OnLoop calls Loop.Folded on the event loop of a group.
