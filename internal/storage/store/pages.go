@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 
 	"github.com/edsrzf/mmap-go"
 )
@@ -35,8 +36,7 @@ type pageChecker struct {
 	seen     []bool   // pages that are in use or free
 	spare    [][]byte // memory for one page each
 
-	leafAt []uint32 // by page: one more than its position in leaves, 0 if it is none of them
-	leaves []keyRange
+	leaves []keyRange // by page, see findLeaves
 }
 
 // checkPages checks the database as the last transaction left it.
@@ -49,7 +49,7 @@ func checkPages(file *os.File, fileSize int64, pageSize int, lastTransaction int
 	}
 	c.seen = make([]bool, end)
 	c.seen[0], c.seen[1] = true, true // the meta pages
-	c.leafAt = make([]uint32, end)
+	c.leaves = make([]keyRange, end)
 	c.findLeaves(file)
 	c.tree(root, nil, nil)
 	c.freelist(freelist)
@@ -76,54 +76,66 @@ func (c *pageChecker) read(id, pages uint64) []byte {
 }
 
 // keyRange has the first and the last key of a sound leaf of members or of their snapshots.
-type keyRange struct{ first, last [keyBytes]byte }
+type keyRange struct {
+	first, last [keyBytes]byte
+	found       bool // otherwise the page may be anything
+}
 
-// findLeaves goes through the file from its beginning to its end, and notes the pages that look like such leaves.
+// leafSearches is how many parts of the file findLeaves reads at a time.
+const leafSearches = 4
+
+// findLeaves goes through each part of the file from front to back, and notes the pages that look like such leaves.
 // Nearly all are. In the order of the tree, each would take a read of its own, and a disk that has just started would
 // need minutes for those of a million members. It maps the file, because it needs only a few bytes of each page.
 //
-// An error only ends this search, since it may concern a free page. tree reads the pages that are left.
+// It skips a page that cannot be read, since that may be a free one. tree reads the pages that are left.
 func (c *pageChecker) findLeaves(file *os.File) {
 	mapped, err := mmap.MapRegion(file, len(c.seen)*int(c.pageSize), mmap.RDONLY, 0, 0)
 	if err != nil {
 		return
 	}
 	defer mapped.Unmap()
-	_ = guard(func() error {
-		for id := range uint64(len(c.seen)) {
-			keys, ok := plainLeaf(id, mapped[id*c.pageSize:][:c.pageSize])
-			if ok {
-				c.leaves = append(c.leaves, keys)
-				c.leafAt[id] = uint32(len(c.leaves))
+	var searches sync.WaitGroup
+	pages := uint64(len(c.seen))
+	for part := range uint64(leafSearches) {
+		searches.Go(func() {
+			for id, end := pages*part/leafSearches, pages*(part+1)/leafSearches; id < end; id++ {
+				_ = guard(func() error {
+					for ; id < end; id++ {
+						c.leaves[id] = plainLeaf(id, mapped[id*c.pageSize:][:c.pageSize])
+					}
+					return nil
+				})
 			}
-		}
-		return nil
-	})
+		})
+	}
+	searches.Wait()
 }
 
-// plainLeaf reports whether a page is a sound leaf without overflow and buckets, whose keys all have keyBytes.
-func plainLeaf(id uint64, b []byte) (keys keyRange, ok bool) {
+// plainLeaf finds the keys of a page if it is a sound leaf without overflow and buckets, whose keys all have keyBytes.
+func plainLeaf(id uint64, b []byte) (keys keyRange) {
 	count := int(native.Uint16(b[10:]))
 	next := pageHeader + count*pageElement
 	if native.Uint64(b) != id || native.Uint16(b[8:]) != leafPage || count == 0 || native.Uint32(b[12:]) != 0 || next > len(b) {
-		return keys, false
+		return keys
 	}
 	for i := range count {
 		at := pageHeader + i*pageElement
 		word := func(i int) int64 { return int64(native.Uint32(b[at+4*i:])) }
 		if word(0) != 0 || int64(at)+word(1) != int64(next) || word(2) != keyBytes || int64(next)+keyBytes+word(3) > int64(len(b)) {
-			return keys, false
+			return keys
 		}
 		key := b[next:][:keyBytes]
 		if i == 0 {
 			copy(keys.first[:], key)
 		} else if bytes.Compare(key, keys.last[:]) <= 0 {
-			return keys, false
+			return keys
 		}
 		copy(keys.last[:], key)
 		next += keyBytes + int(word(3))
 	}
-	return keys, true
+	keys.found = true
+	return keys
 }
 
 func (c *pageChecker) mark(id uint64) {
@@ -152,11 +164,11 @@ func (c *pageChecker) page(id uint64) []byte {
 
 // tree checks the pages from id on. Their keys are at least low and below high.
 func (c *pageChecker) tree(id uint64, low, high []byte) {
-	if at := c.leafAt[id]; at > 0 {
-		if keys := &c.leaves[at-1]; bytes.Compare(keys.first[:], low) >= 0 && (high == nil || bytes.Compare(keys.last[:], high) < 0) {
-			c.mark(id)
-			return
-		}
+	keys := &c.leaves[id]
+	inOrder := bytes.Compare(keys.first[:], low) >= 0 && (high == nil || bytes.Compare(keys.last[:], high) < 0)
+	if keys.found && inOrder {
+		c.mark(id)
+		return
 	}
 	b := c.page(id)
 	if c.elements(id, b, low, high); uint64(len(b)) == c.pageSize {

@@ -17,19 +17,22 @@ func TestAPlainLeafIsSound(t *testing.T) {
 	accepted, refused := 0, 0
 	for id := range uint64(len(file) / size) {
 		sound := file[int(id)*size:][:size]
-		if _, ok := plainLeaf(id, sound); !ok {
+		if !plainLeaf(id, sound).found {
 			continue
 		}
 		for range 300 {
 			page := bytes.Clone(sound)
 			page[random.IntN(1+random.IntN(size))] ^= 1 << random.IntN(8) // mostly near its head
-			keys, ok := plainLeaf(id, page)
-			if !ok {
+			keys := plainLeaf(id, page)
+			if !keys.found {
 				refused++
 				continue
 			}
 			accepted++
-			c := pageChecker{file: bytes.NewReader(append(file[:int(id)*size:int(id)*size], page...)), pageSize: uint64(size), seen: make([]bool, id+1), leafAt: make([]uint32, id+1)}
+			c := pageChecker{
+				file: bytes.NewReader(append(file[:int(id)*size:int(id)*size], page...)), pageSize: uint64(size),
+				seen: make([]bool, id+1), leaves: make([]keyRange, id+1),
+			}
 			must(t, guard(func() error {
 				c.tree(id, keys.first[:], append(keys.last[:], 0))
 				return nil
