@@ -89,7 +89,7 @@ type Config struct {
 	// answers in that time, and at least 1,024. It refuses others at once with [group.ErrOverloaded], without sending them. Default 250 ms;
 	// negative: the client refuses none, although nodes still may.
 	OverloadDelay time.Duration
-	// CachedGroups is for how many groups the client remembers the leader and its session. Each takes about 50 bytes,
+	// CachedGroups is for how many groups the client remembers the leader and its session. Each takes about 85 bytes,
 	// and up to 100,000 that the client has called take 300 more. A command for another group takes one more round
 	// trip. Default 1,000,000.
 	CachedGroups int

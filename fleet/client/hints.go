@@ -7,7 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
-// hints has the leaders and implicit sessions of very many groups, in about 50 bytes each and without pointers. It
+// hints has the leaders and implicit sessions of very many groups, in about 85 bytes each and without pointers. It
 // keeps only a hash of each name. If two names share one, a node refuses the session as it would that of a removed
 // group, and the client asks for another.
 type hints struct {

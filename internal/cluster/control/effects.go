@@ -127,7 +127,8 @@ func (ctl *Effects) serveEffects(ctx context.Context, r effectsRequest) (a effec
 		postponed := ctl.Calls.Postponed()
 		a.Changed, err = ctl.EffectRunner.Change(ctx, r.Change)
 		if err == nil && postponed > 0 {
-			err = fmt.Errorf("it has just started, and has yet to load %d groups: try again later", postponed)
+			err = fmt.Errorf("it has yet to load %d groups since its start: try again later, "+
+				"and first free space if its disk is full", postponed)
 		}
 	} else {
 		a.Changed, err = ctl.Calls.ChangeEffects(ctx, r.Group, r.Change)
