@@ -3,7 +3,7 @@ package view
 // Background is the background work that one node has been doing for 2 s or more.
 type Background struct {
 	Node string `json:"node"`
-	// Work has some of catch_up, points, backups, erases, visits, transfers and scrubs.
+	// Work has some of catch_up, points, backups, erases, visits, transfers, scrubs and index_sweeps.
 	Work []string `json:"work"`
 	// GivesWay says that the work is slowed down, because calls are waiting for the node's CPU or disk.
 	GivesWay bool `json:"gives_way"`

@@ -162,7 +162,7 @@ func TestADeadNodeWhoseMembersAreReplacedNeedsNoLookAtAllGroups(t *testing.T) {
 		{"a group has lost its majority", 5, []ident.NodeID{1, 2}, 1},
 	} {
 		in, fleet := watcher(t, c.gone...), catalogOf(t, append(nodesIn(c.nodes), lost...)...)
-		in.minorities.find(fleet, c.gone)
+		in.minorities.lost.find(fleet, c.gone, mostDoubted)
 		node, _ := fleet.Node(1)
 		if p := in.leftOnDead(fleet, node); p.Members != 1 || p.Stuck != c.stuck || (in.left == nil) != (c.stuck == 0) {
 			t.Errorf("%s: %+v, looked at all: %t", c.what, p, in.left != nil)

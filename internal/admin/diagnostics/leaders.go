@@ -3,9 +3,7 @@ package diagnostics
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -168,70 +166,6 @@ func (in *Inspector) leaderless(ctx context.Context, c *catalog.Machine, table l
 		return found
 	}
 	return in.ledByNobody(ctx, stillNamed(c, found))
-}
-
-// suspects returns the groups that may have no leader, ordered by identifier: those that a node reports, and those that lack a majority of
-// their nodes. Other groups have a leader, or sleep and elect one when they are called.
-func (l *minorities) suspects(c *catalog.Machine, table leaderTable, hears func(ident.NodeID) bool) (out []*catalog.Group) {
-	var gone []ident.NodeID
-	for _, node := range c.Nodes() {
-		if !hears(node.ID) || slices.Contains(table.unresponsive, node.ID) {
-			gone = append(gone, node.ID)
-		}
-	}
-	ids := slices.Clone(table.leaderless)
-	if len(gone) > 0 {
-		ids = append(ids, l.find(c, gone)...)
-	}
-	slices.Sort(ids)
-	for _, id := range slices.Compact(ids) {
-		if g, ok := c.GroupByID(id); ok {
-			out = append(out, g)
-		}
-	}
-	return stillNamed(c, out)
-}
-
-// minorities knows the groups that lack a majority of their nodes. Only the first look after other nodes are gone goes through all groups, and
-// the next ones through those that have changed. The zero value is ready for use.
-type minorities struct {
-	mu     sync.Mutex
-	of     *catalog.Machine
-	gone   []ident.NodeID
-	index  uint64 // of the catalog: later changes were not looked at
-	groups map[ident.GroupID]bool
-}
-
-func (l *minorities) find(c *catalog.Machine, gone []ident.NodeID) []ident.GroupID {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	lost := func(g *catalog.Group) bool {
-		return !hasMajority(g, func(id ident.NodeID) bool { return !slices.Contains(gone, id) })
-	}
-	changed, _, index, complete := c.Changes(l.index)
-	if l.of != c || !slices.Equal(l.gone, gone) || !complete {
-		l.of, l.gone, l.index, l.groups = c, gone, c.Index(), make(map[ident.GroupID]bool)
-		for _, g := range c.AllGroupsIf(lost) {
-			l.groups[g.ID] = true
-		}
-		return slices.Collect(maps.Keys(l.groups))
-	}
-	for _, id := range changed {
-		if g, exists := c.GroupByID(id); exists && lost(g) {
-			l.groups[id] = true
-		} else {
-			delete(l.groups, id)
-		}
-	}
-	l.index = index
-	return slices.Collect(maps.Keys(l.groups))
-}
-
-// none reports whether no group lacked its majority at the last look.
-func (l *minorities) none() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.groups) == 0
 }
 
 // stillNamed returns those of some groups that have their name: they were not removed, and are no archives.

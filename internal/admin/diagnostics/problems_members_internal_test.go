@@ -2,6 +2,7 @@ package diagnostics
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -69,11 +70,33 @@ func TestGroupsThatMayHaveNoLeader(t *testing.T) {
 		}
 	}
 	gone := []ident.NodeID{3, 4}
-	if got := l.find(c, gone); !slices.Equal(got, []ident.GroupID{apart}) {
+	if got := l.lost.find(c, gone, mostDoubted); !slices.Equal(got, []ident.GroupID{apart}) {
 		t.Fatalf("groups without a majority: %v", got)
 	}
 	applyTo(t, c, groupOn("new", 2, 3, 4), &catalog.RemoveGroup{Name: "apart"})
-	if got := l.find(c, gone); !slices.Equal(got, []ident.GroupID{sound + 1}) {
+	if got := l.lost.find(c, gone, mostDoubted); !slices.Equal(got, []ident.GroupID{sound + 1}) {
 		t.Errorf("after one has come and one was removed: %v", got)
+	}
+}
+
+func TestSlowNodesAreAskedOnlyAboutSomeGroups(t *testing.T) {
+	const groups = mostDoubted + 100
+	changes := nodesIn(3)
+	for i := range groups {
+		changes = append(changes, groupOn(strconv.Itoa(i), 1, 2, 3))
+	}
+	c := catalogOf(t, changes...)
+	var l minorities
+	slow := l.suspects(c, leaderTable{unresponsive: []ident.NodeID{2, 3}}, func(ident.NodeID) bool { return true })
+	if len(slow) != mostDoubted || l.none() {
+		t.Errorf("with two slow nodes, %d groups are examined, want %d", len(slow), mostDoubted)
+	}
+	gone := l.suspects(c, leaderTable{}, func(id ident.NodeID) bool { return id == 1 })
+	if len(gone) < groups {
+		t.Errorf("with two nodes gone, %d groups are examined, want all %d", len(gone), groups)
+	}
+	back := l.suspects(c, leaderTable{}, func(ident.NodeID) bool { return true })
+	if len(back) != 0 || !l.none() {
+		t.Errorf("with all nodes back, %d groups are examined", len(back))
 	}
 }

@@ -11,13 +11,14 @@ type Work uint8
 
 // The kinds of work.
 const (
-	CatchUp   Work = iota // sends a node the entries that it has missed
-	Points                // reads states for a point of a continuous backup
-	Backups               // reads states for any other backup
-	Erases                // rewrites the snapshots that may have deleted data
-	Visits                // starts a new consumer in the objects of a type
-	Transfers             // returns leaderships to their preferred nodes
-	Scrubs                // checks the disk for damage
+	CatchUp     Work = iota // sends a node the entries that it has missed
+	Points                  // reads states for a point of a continuous backup
+	Backups                 // reads states for any other backup
+	Erases                  // rewrites the snapshots that may have deleted data
+	Visits                  // starts a new consumer in the objects of a type
+	Transfers               // returns leaderships to their preferred nodes
+	Scrubs                  // checks the disk for damage
+	IndexSweeps             // removes the entries of ended objects from a global index
 	kinds
 )
 
@@ -26,13 +27,14 @@ var works = [kinds]struct {
 	name   string
 	weight float64
 }{
-	CatchUp:   {"catch_up", 8},
-	Points:    {"points", 8},
-	Backups:   {"backups", 4},
-	Erases:    {"erases", 2},
-	Visits:    {"visits", 2},
-	Transfers: {"transfers", 1},
-	Scrubs:    {"scrubs", 1},
+	CatchUp:     {"catch_up", 8},
+	Points:      {"points", 8},
+	Backups:     {"backups", 4},
+	Erases:      {"erases", 2},
+	Visits:      {"visits", 2},
+	Transfers:   {"transfers", 1},
+	Scrubs:      {"scrubs", 1},
+	IndexSweeps: {"index_sweeps", 1},
 }
 
 func (w Work) String() string { return works[w].name }

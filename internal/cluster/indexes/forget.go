@@ -70,7 +70,7 @@ func (s *Service) forget(ctx context.Context, x *globalindex.Index) error {
 		return errors.New("its old shards are not removed yet")
 	}
 	for _, t := range targets(x) {
-		done, err := s.sweep(ctx, t, func(*globalindex.Entry) bool { return true })
+		done, err := s.sweep(ctx, t, atOnce, func(*globalindex.Entry) bool { return true })
 		if err == nil && done.Unsettled > 0 {
 			err = fmt.Errorf("%d keys without rows are held by a transaction, a rewind or a restore", done.Unsettled)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/atomics"
+	"github.com/raftfleet/raftfleet/internal/base/budget"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
@@ -264,17 +265,24 @@ func (k *keeper) sweepEnded(c *catalog.Machine, t target) {
 	if !k.sweeping.TryLock() {
 		return
 	}
-	began := k.Exec.Monotonic()
-	if !k.ended && !k.failed || began < k.rests {
+	if !k.ended && !k.failed || k.Exec.Monotonic() < k.rests {
 		k.sweeping.Unlock()
 		return
 	}
 	k.ended = false
 	k.Exec.Background(func(ctx context.Context) {
 		defer k.sweeping.Unlock()
-		done, err := k.sweep(ctx, t, func(e *globalindex.Entry) bool { return outlived(c, e) })
+		var worked int64 // without the waits for the budget
+		inBudget := func(step func() error) error {
+			return k.Router.Health.Budget().Do(ctx, budget.IndexSweeps, func() error {
+				began := k.Exec.Monotonic()
+				defer func() { worked += k.Exec.Monotonic() - began }()
+				return step()
+			})
+		}
+		done, err := k.sweep(ctx, t, inBudget, func(e *globalindex.Entry) bool { return outlived(c, e) })
 		now := k.Exec.Monotonic()
-		worked := min(now-began, int64(done.Entries)*int64(mostPerEntry))
+		worked = min(worked, int64(done.Entries)*int64(mostPerEntry))
 		k.rests, k.failed = now+max(int64(sweepEvery), min(sweepRest*worked, int64(time.Hour))), err != nil || done.Unsettled > 0
 	})
 }

@@ -136,26 +136,43 @@ type Swept struct {
 // sweepEntries is how many entries a sweep reads at a time.
 const sweepEntries = 4000
 
-// sweep removes the entries of a layout that have no rows, among those that it suspects. It goes on after an object has failed, and returns the first error.
-func (s *Service) sweep(ctx context.Context, t target, suspects func(*globalindex.Entry) bool) (done Swept, failure error) {
+// A pace runs one step of a sweep.
+type pace func(step func() error) error
+
+// atOnce is the pace of a sweep for which somebody waits.
+func atOnce(step func() error) error { return step() }
+
+// sweep removes the entries of a layout that have no rows, among those that it suspects. It goes on after an object has
+// failed, and returns the first error.
+func (s *Service) sweep(
+	ctx context.Context, t target, paced pace, suspects func(*globalindex.Entry) bool,
+) (done Swept, failure error) {
 	for n := range t.layout.Shards {
-		for span := (globalindex.Span{Limit: sweepEntries}); ; {
+		span := globalindex.Span{Limit: sweepEntries}
+		step := func() error {
 			found, err := s.scan(ctx, t, n, shard.Range{Span: &span})
 			if err != nil {
-				return done, err
+				return err
 			}
 			done.Entries += len(found.Entries)
+			suspected := slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return !suspects(&e) })
 			limited, cancel := s.Exec.WithTimeout(ctx, time.Minute)
-			proofs, unsettled, err := s.disproveNow(limited, t.Index, slices.DeleteFunc(found.Entries, func(e globalindex.Entry) bool { return !suspects(&e) }))
+			proofs, unsettled, err := s.disproveNow(limited, t.Index, suspected)
 			if cancel(); failure == nil {
 				failure = err
 			}
-			if err := s.writeAll(ctx, t, proofs, removing); err != nil {
-				return done, err
+			err = s.writeAll(ctx, t, proofs, removing)
+			if err != nil {
+				return err
 			}
 			done.Removed, done.Unsettled = done.Removed+len(proofs), done.Unsettled+len(unsettled)
-			if span.After = found.Next; span.After == nil {
-				break
+			span.After = found.Next
+			return nil
+		}
+		for more := true; more; more = span.After != nil {
+			err := paced(step)
+			if err != nil {
+				return done, err
 			}
 		}
 	}

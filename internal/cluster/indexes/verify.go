@@ -39,7 +39,7 @@ func (s *Service) Verify(ctx context.Context, typeName, index string) (result vi
 		if err != nil {
 			return err
 		}
-		swept, err := s.sweep(ctx, t, func(*globalindex.Entry) bool { return true })
+		swept, err := s.sweep(ctx, t, atOnce, func(*globalindex.Entry) bool { return true })
 		result = v.result
 		result.Entries, result.Removed = swept.Entries-swept.Removed, swept.Removed
 		return err

@@ -172,7 +172,8 @@ var (
 	backgroundBudget = describe("raftfleet_background_budget",
 		"Seconds of background work that the node allows per second. It falls to 0.1 while calls wait; 1024 is no limit.")
 	backgroundSpent = describe("raftfleet_background_seconds_total",
-		"Time spent on background work: catch_up, points, backups, erases, visits, transfers or scrubs.", "work")
+		"Time spent on background work: catch_up, points, backups, erases, visits, transfers, scrubs or index_sweeps.",
+		"work")
 )
 
 func collectBudget(b *budget.Budget, to chan<- prometheus.Metric) {
