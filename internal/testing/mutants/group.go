@@ -61,7 +61,8 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "message-for-a-former-member-is-taken", Hazard: 36, File: "internal/replica/engine/loop.go",
-		Old: "if msg.To != consensus.MemberID(m.spec.Member) || msg.Snapshot != nil {", New: "if msg.To = consensus.MemberID(m.spec.Member); msg.Snapshot != nil {",
+		Old:      "if msg.To != consensus.MemberID(m.spec.Member) {",
+		New:      "if msg.To = consensus.MemberID(m.spec.Member); false {",
 		CaughtBy: simulated,
 	},
 	{

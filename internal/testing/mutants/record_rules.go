@@ -10,8 +10,8 @@ var recordRuleMutants = []Mutant{
 	{
 		Name: "record-votes-without-a-sync", Hazard: 9, File: "consensus/record.go",
 		Level: BySearch, Scope: "elections",
-		Old:      "len(s.Entries) > 0 || next.Term != r.State.Term || next.Vote != r.State.Vote",
-		New:      "len(s.Entries) > 0 || next.Term != r.State.Term && next.Vote == 0",
+		Old:      "s.Installs || next.Term != r.State.Term || next.Vote != r.State.Vote",
+		New:      "s.Installs || next.Term != r.State.Term && next.Vote == 0",
 		CaughtBy: "./internal/testing/explore -run ^TestExhaustive$/^elections$",
 	},
 	{
