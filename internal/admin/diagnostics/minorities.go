@@ -21,10 +21,11 @@ type minorities struct {
 }
 
 // suspects returns the groups that may have no leader, ordered by identifier: those that a node reports, and those that
-// lack a majority of their nodes. Other groups have a leader, or sleep and elect one when they are called.
+// lack a majority of their nodes. Other groups have a leader, or sleep and elect one when they are called. If complete
+// is false, more than mostDoubted groups depend on nodes that do not answer, and any of the rest may have no leader too.
 func (l *minorities) suspects(
 	c *catalog.Machine, table leaderTable, hears func(ident.NodeID) bool,
-) (out []*catalog.Group) {
+) (out []*catalog.Group, complete bool) {
 	var silent, absent []ident.NodeID
 	for _, node := range c.Nodes() {
 		heard := hears(node.ID)
@@ -38,14 +39,16 @@ func (l *minorities) suspects(
 	if len(absent) == len(silent) {
 		absent = nil
 	}
-	ids := slices.Concat(table.leaderless, l.lost.find(c, silent, math.MaxInt), l.doubted.find(c, absent, mostDoubted))
+	lost, _ := l.lost.find(c, silent, math.MaxInt)
+	doubted, complete := l.doubted.find(c, absent, mostDoubted)
+	ids := slices.Concat(table.leaderless, lost, doubted)
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		if g, ok := c.GroupByID(id); ok {
 			out = append(out, g)
 		}
 	}
-	return stillNamed(c, out)
+	return stillNamed(c, out), complete
 }
 
 // none reports whether no group lacked its majority at the last look.
@@ -59,45 +62,51 @@ type minority struct {
 	gone   []ident.NodeID
 	index  uint64 // of the catalog: later changes were not looked at
 	groups map[ident.GroupID]bool
+	cut    bool // a group was left out because of the limit
+	unused bool // no node was gone at the last look. The rest is kept, since a slow node may be gone again soon
 }
 
-// find returns the groups, in no order. A look through all of them stops once it has found limit.
-func (l *minority) find(c *catalog.Machine, gone []ident.NodeID, limit int) []ident.GroupID {
+// find returns at most limit groups, in no order, and whether these are all.
+func (l *minority) find(c *catalog.Machine, gone []ident.NodeID, limit int) (groups []ident.GroupID, all bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(gone) == 0 {
-		l.of, l.groups = nil, nil
-		return nil
+	l.unused = len(gone) == 0
+	if l.unused {
+		return nil, true
 	}
-	lost := func(g *catalog.Group) bool {
-		return !hasMajority(g, func(id ident.NodeID) bool { return !slices.Contains(gone, id) })
+	isThere := func(id ident.NodeID) bool { return !slices.Contains(gone, id) }
+	look := func(g *catalog.Group) {
+		switch {
+		case hasMajority(g, isThere):
+		case len(l.groups) < limit:
+			l.groups[g.ID] = true
+		default:
+			l.cut = true
+		}
 	}
 	changed, _, index, complete := c.Changes(l.index)
 	if l.of != c || !slices.Equal(l.gone, gone) || !complete {
-		l.of, l.gone, l.index, l.groups = c, gone, c.Index(), make(map[ident.GroupID]bool)
+		l.of, l.gone, l.index, l.groups, l.cut = c, gone, c.Index(), make(map[ident.GroupID]bool), false
 		for g := range c.EachGroup() {
-			if len(l.groups) == limit {
+			look(g)
+			if l.cut {
 				break
 			}
-			if lost(g) {
-				l.groups[g.ID] = true
-			}
 		}
-		return slices.Collect(maps.Keys(l.groups))
+		return slices.Collect(maps.Keys(l.groups)), !l.cut
 	}
 	for _, id := range changed {
-		if g, exists := c.GroupByID(id); exists && lost(g) {
-			l.groups[id] = true
-		} else {
-			delete(l.groups, id)
+		delete(l.groups, id)
+		if g, exists := c.GroupByID(id); exists {
+			look(g)
 		}
 	}
 	l.index = index
-	return slices.Collect(maps.Keys(l.groups))
+	return slices.Collect(maps.Keys(l.groups)), !l.cut
 }
 
 func (l *minority) isEmpty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.groups) == 0
+	return l.unused || len(l.groups) == 0 && !l.cut
 }

@@ -55,7 +55,13 @@ func (in *Inspector) nodeDetail(ctx context.Context, c *catalog.Machine, about a
 			}
 		}
 	}
-	here := slices.DeleteFunc(in.minorities.suspects(c, table, in.Peers.Hears), func(g *catalog.Group) bool {
+	suspects, complete := in.minorities.suspects(c, table, in.Peers.Hears)
+	if !complete {
+		const reason = "too many groups depend on nodes that do not answer, so it is not known which have a leader"
+		d.Late++
+		d.NotReady = append(d.NotReady, view.NotReady{Group: catalog.GroupName, Reason: reason})
+	}
+	here := slices.DeleteFunc(suspects, func(g *catalog.Group) bool {
 		return !g.HostedBy(found.ID) || table.waitsForOthers(g, found.ID)
 	})
 	for _, g := range in.leaderless(ctx, c, table, here) {

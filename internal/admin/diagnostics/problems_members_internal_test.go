@@ -62,7 +62,8 @@ func TestGroupsThatMayHaveNoLeader(t *testing.T) {
 	} {
 		table := leaderTable{leaderless: []ident.GroupID{reported, ended, reported, 999}, unresponsive: test.unresponsive}
 		var got []ident.GroupID
-		for _, g := range l.suspects(c, table, func(id ident.NodeID) bool { return !slices.Contains(test.silent, id) }) {
+		suspects, _ := l.suspects(c, table, func(id ident.NodeID) bool { return !slices.Contains(test.silent, id) })
+		for _, g := range suspects {
 			got = append(got, g.ID)
 		}
 		if !slices.Equal(got, test.want) {
@@ -70,11 +71,11 @@ func TestGroupsThatMayHaveNoLeader(t *testing.T) {
 		}
 	}
 	gone := []ident.NodeID{3, 4}
-	if got := l.lost.find(c, gone, mostDoubted); !slices.Equal(got, []ident.GroupID{apart}) {
+	if got, _ := l.lost.find(c, gone, mostDoubted); !slices.Equal(got, []ident.GroupID{apart}) {
 		t.Fatalf("groups without a majority: %v", got)
 	}
 	applyTo(t, c, groupOn("new", 2, 3, 4), &catalog.RemoveGroup{Name: "apart"})
-	if got := l.lost.find(c, gone, mostDoubted); !slices.Equal(got, []ident.GroupID{sound + 1}) {
+	if got, _ := l.lost.find(c, gone, mostDoubted); !slices.Equal(got, []ident.GroupID{sound + 1}) {
 		t.Errorf("after one has come and one was removed: %v", got)
 	}
 }
@@ -87,16 +88,20 @@ func TestSlowNodesAreAskedOnlyAboutSomeGroups(t *testing.T) {
 	}
 	c := catalogOf(t, changes...)
 	var l minorities
-	slow := l.suspects(c, leaderTable{unresponsive: []ident.NodeID{2, 3}}, func(ident.NodeID) bool { return true })
-	if len(slow) != mostDoubted || l.none() {
-		t.Errorf("with two slow nodes, %d groups are examined, want %d", len(slow), mostDoubted)
+	all := func(ident.NodeID) bool { return true }
+	for look := range 2 {
+		slow, complete := l.suspects(c, leaderTable{unresponsive: []ident.NodeID{2, 3}}, all)
+		if len(slow) != mostDoubted || complete || l.none() {
+			t.Errorf("with two slow nodes, %d groups are examined (all: %t), want %d", len(slow), complete, mostDoubted)
+		}
+		applyTo(t, c, groupOn("new"+strconv.Itoa(look), 1, 2, 3))
 	}
-	gone := l.suspects(c, leaderTable{}, func(id ident.NodeID) bool { return id == 1 })
-	if len(gone) < groups {
-		t.Errorf("with two nodes gone, %d groups are examined, want all %d", len(gone), groups)
+	gone, complete := l.suspects(c, leaderTable{}, func(id ident.NodeID) bool { return id == 1 })
+	if len(gone) < groups || !complete {
+		t.Errorf("with two nodes gone, %d groups are examined (all: %t), want %d", len(gone), complete, groups)
 	}
-	back := l.suspects(c, leaderTable{}, func(ident.NodeID) bool { return true })
-	if len(back) != 0 || !l.none() {
-		t.Errorf("with all nodes back, %d groups are examined", len(back))
+	back, complete := l.suspects(c, leaderTable{}, all)
+	if len(back) != 0 || !complete || !l.none() {
+		t.Errorf("with all nodes back, %d groups are examined (all: %t)", len(back), complete)
 	}
 }

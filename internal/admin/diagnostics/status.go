@@ -116,7 +116,8 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 			s.MovesInFlight++
 		}
 	}
-	leaderless := in.leaderless(ctx, c, table, in.minorities.suspects(c, table, in.Peers.Hears))
+	suspects, _ := in.minorities.suspects(c, table, in.Peers.Hears) // the nodes that do not answer are problems too
+	leaderless := in.leaderless(ctx, c, table, suspects)
 	s.GroupsWithoutLeader = len(leaderless)
 	s.GroupsAtRisk = in.risks.count(c, table, in.Peers.Hears)
 	s.ClusterVersion = in.Versions.RulesOf(c.ID()) // the member of a recovered catalog may still be empty
