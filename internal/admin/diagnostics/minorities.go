@@ -21,8 +21,10 @@ type minorities struct {
 }
 
 // suspects returns the groups that may have no leader, ordered by identifier: those that a node reports, and those that
-// lack a majority of their nodes. Other groups have a leader, or sleep and elect one when they are called. If complete
-// is false, more than mostDoubted groups depend on nodes that do not answer, and any of the rest may have no leader too.
+// lack a majority of their nodes. Other groups have a leader, or sleep and elect one when they are called.
+//
+// If complete is false, more than mostDoubted groups depend on nodes that do not answer, and any of the rest may have
+// no leader too.
 func (l *minorities) suspects(
 	c *catalog.Machine, table leaderTable, hears func(ident.NodeID) bool,
 ) (out []*catalog.Group, complete bool) {
