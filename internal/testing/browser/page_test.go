@@ -35,18 +35,31 @@ type page struct {
 // browse opens a page in Chromium. Without Chromium the test is skipped, except in CI.
 func browse(t *testing.T, url string) *page {
 	t.Helper()
-	allocator, cancel := chromedp.NewExecAllocator(t.Context(), chromedp.ExecPath(program(t)), chromedp.Headless, chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.NoFirstRun, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true), chromedp.Flag("hide-scrollbars", true))
-	t.Cleanup(cancel)
-	ctx, cancel := chromedp.NewContext(allocator)
-	t.Cleanup(cancel)
-	p := &page{t: t, ctx: ctx}
-	if err := chromedp.Listen(ctx, p.event); err != nil {
+	p, err := launch(t)
+	if err != nil {
+		// Chromium sometimes crashes in getenv while its threads start, before it has seen any page. It gets one more try.
+		t.Logf("the first start of Chromium has failed: %v", err)
+		p, err = launch(t)
+	}
+	if err != nil {
 		t.Fatalf("start Chromium: %v", err)
 	}
 	p.look(wide, high, "dark")
 	p.do(chromedp.Navigate(url))
 	return p
+}
+
+// launch starts Chromium with an empty page.
+func launch(t *testing.T) (*page, error) {
+	allocator, cancel := chromedp.NewExecAllocator(t.Context(),
+		chromedp.ExecPath(program(t)), chromedp.Headless, chromedp.NoSandbox, chromedp.DisableGPU, chromedp.NoFirstRun,
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true),
+		chromedp.Flag("hide-scrollbars", true))
+	t.Cleanup(cancel)
+	ctx, cancel := chromedp.NewContext(allocator)
+	t.Cleanup(cancel)
+	p := &page{t: t, ctx: ctx}
+	return p, chromedp.Listen(ctx, p.event)
 }
 
 func program(t *testing.T) string {
