@@ -13,10 +13,12 @@ import (
 
 // readersHome is a Bash script that makes an empty home directory with the clone in it. The directory always has the
 // same name, because without -trimpath the build cache depends on it. Go must not download anything. Vet is off because
-// it would first analyze every dependency.
+// it would first analyze every dependency. A workspace in /tmp would cover that directory, so the copy of the machine
+// loses it.
 const readersHome = `
 export GOFLAGS="$(go env GOFLAGS) -vet=off" GOPROXY=off SHELL=/bin/bash TERM=xterm
 export HOME=/tmp/reader-of-the-tutorial
+rm -f /tmp/go.work
 mkdir ~
 ln -s "$PWD" ~/raftfleet
 cd

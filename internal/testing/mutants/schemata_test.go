@@ -20,9 +20,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
+// ownWorkspace keeps a module in a temporary directory out of any workspace around that directory.
+const ownWorkspace = "go 1.26\n\nuse .\n"
+
 // sample is a module with functions of every form.
 var sample = map[string]string{
-	"go.mod": "module sample\n\ngo 1.26\n",
+	"go.mod":  "module sample\n\ngo 1.26\n",
+	"go.work": ownWorkspace,
 	"main.go": `package main
 
 import (
@@ -310,8 +314,9 @@ func TestABrokenTestCatchesNothing(t *testing.T) {
 	t.Parallel()
 	root, dir := t.TempDir(), t.TempDir()
 	for file, text := range map[string]string{
-		"go.mod": "module sample\n\ngo 1.26\n",
-		"a.go":   "package sample\n\nfunc f() int { return 1 }\n",
+		"go.mod":  "module sample\n\ngo 1.26\n",
+		"go.work": ownWorkspace,
+		"a.go":    "package sample\n\nfunc f() int { return 1 }\n",
 		"a_test.go": `package sample
 import "testing"
 func TestSound(t *testing.T) { if f() != 1 { t.Fail() } }

@@ -14,6 +14,7 @@ func TestATestThatNeedsUnixIsReportedForWindows(t *testing.T) {
 	dir := t.TempDir()
 	err := os.CopyFS(dir, fstest.MapFS{
 		"go.mod":    {Data: []byte("module m\ngo 1.24\n")},
+		"go.work":   {Data: []byte("go 1.24\nuse .\n")}, // hides a workspace around the temporary directory
 		"a_unix.go": {Data: []byte("//go:build unix\npackage m\nfunc kill() {}\n")},
 		"a.go":      {Data: []byte("package m\n")},
 		"a_test.go": {Data: []byte("package m\nfunc stop() { kill() }\n")},
