@@ -145,6 +145,7 @@ func (h *Host) SendHeartbeats() {
 	if !h.config.Manual {
 		h.memory.WatchHeap(h.disk.Rows.Borrowed())
 	}
+	h.memory.TrimStates(h.disk.Rows.Borrowed())
 	h.loader.lendMemory()
 	if len(silent) > 0 {
 		h.Health.suspect(liveness.NodeTimeout, func(m *member) bool {

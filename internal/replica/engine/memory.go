@@ -73,6 +73,23 @@ func (l *eventLoop) makeRoom() {
 	}
 }
 
+// makeRoomForStates unloads small objects that sleep while the cache of states is full. Each makes room for about ten.
+func (l *eventLoop) makeRoomForStates() {
+	for looks := unloadsPerTick; looks > 0 && l.host.memory.States.IsFull(); looks-- {
+		m := l.pickToLeave()
+		if m == nil || m.pace() != liveness.Asleep || !m.isCacheable() || !l.mayUnload() {
+			return
+		}
+		m.stay.early.Store(true)
+		l.unload(m)
+	}
+}
+
+// isCacheable reports whether the member's state is small enough for the cache.
+func (m *member) isCacheable() bool {
+	return m.applier.IsObject() && m.stay.bytes <= residency.BytesToLoad(residency.MaxCachedState)
+}
+
 // pickToLeave returns the member that is missed least among the next few, or nil if none of them may leave. Leaders
 // that transaction functions still need come last.
 func (l *eventLoop) pickToLeave() *member {

@@ -104,6 +104,7 @@ func (l *eventLoop) visitDue() {
 		}
 	}
 	l.makeRoom()
+	l.makeRoomForStates()
 }
 
 // leaveIfPassed unloads a member that has just fallen asleep after its calls, without waiting for the next tick.

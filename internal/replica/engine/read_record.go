@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"bytes"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -21,11 +23,12 @@ import (
 
 // While a node churns, most leaders would be unloaded again right after a query. Such a leader stays a record instead.
 // A poll confirms that it leads, and the caller's goroutine answers from a copy of the state, which it then drops. If
-// anything is unusual, the query loads the member after all.
+// anything is unusual, the query loads the member after all. The encoded state is cached, so the next query needs
+// neither the snapshot nor the tail.
 
 // maxCopiedState is the largest snapshot that is copied for a query. With a larger one, a load costs little more, and a
 // member remembers its checks of the tables.
-const maxCopiedState = 4 << 10
+const maxCopiedState = residency.MaxCachedState
 
 // grantAsRecord is grant for a leader that stays a record. It returns false, and does nothing, for any other member.
 func (h *Calls) grantAsRecord(g ident.GroupID, done func(ReadGrant, error)) bool {
@@ -87,7 +90,8 @@ func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded) *stateCopy {
 		return nil
 	}
 	config, err := h.loader.decodeConfig(r.Config)
-	small := h.disk.OpenSmall(r.Key())
+	version := residency.StateVersion{Group: g, Index: u.Index, Term: u.Common.LastTerm}
+	small, cached := h.openForCopy(r.Key(), version, u.ConfigIndex)
 	if err != nil || small == nil || small.Index > u.Index || small.ConfigIndex != u.ConfigIndex {
 		return nil
 	}
@@ -100,7 +104,36 @@ func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded) *stateCopy {
 	if a.LoadCopy(small, u.Index) != nil || c.needsMember || !a.IsObject() {
 		return nil
 	}
+	if !cached {
+		c.cache(version)
+	}
 	return c
+}
+
+// openForCopy returns the cached state as a snapshot, or else the member's snapshot, or nil.
+func (h *Calls) openForCopy(
+	k store.Key, v residency.StateVersion, configIndex uint64,
+) (_ *durable.SmallSnapshot, cached bool) {
+	body := h.memory.States.Get(v)
+	if body == nil {
+		return h.disk.OpenSmall(k), false
+	}
+	header := store.Snapshot{Index: v.Index, Term: v.Term, ConfigIndex: configIndex, Size: int64(len(body))}
+	return &durable.SmallSnapshot{Snapshot: header, Body: *bytes.NewBuffer(body)}, true
+}
+
+var stateBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// cache keeps the state for the next query.
+func (c *stateCopy) cache(v residency.StateVersion) {
+	memory, b := &c.calls.memory, stateBuffers.Get().(*bytes.Buffer)
+	defer stateBuffers.Put(b)
+	b.Reset()
+	c.applier.TryRead(func(s *rsm.State) {
+		if s.WriteObject(b) == nil {
+			memory.States.Put(v, b.Bytes(), memory.RoomForStates)
+		}
+	})
 }
 
 func (c *stateCopy) builds() builds.Group {

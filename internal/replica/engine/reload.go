@@ -326,7 +326,8 @@ func (m *member) reloaded(err error) {
 		m.core.SleepLeaderless()
 	}
 	m.peers.nodes = u.AppendOthers(m.peers.inline[:0], h.node) // they were counted all the time
-	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
+	returns, popular := h.memory.Return(&u.Numbers)
+	m.stay.returns, m.stay.passing = returns, h.memory.Churns() && !popular
 	m.stay.visited = (leaderless || u.Common.Inherited) && h.memory.ExpectsVisits(m.spec.Type)
 	m.stay.loadedAt = secondOf(h.exec.Monotonic())
 	m.leaderBoot = u.Common.LeaderBoot
@@ -441,7 +442,8 @@ type MemberCounts struct {
 
 // MemberCounts counts the members of this node.
 func (h *Reports) MemberCounts() MemberCounts {
-	c := MemberCounts{Bytes: h.memberBytes(), Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
+	c := MemberCounts{Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
+	c.Bytes = h.memberBytes() + h.memory.States.Bytes()
 	c.RecordQueries = h.loader.recordQueries.Load()
 	c.CaughtUp, c.LedOn = h.loader.caughtUp.Load(), h.loader.ledOn.Load()
 	c.Tails, _ = h.members.Tails()

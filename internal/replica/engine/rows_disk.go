@@ -57,9 +57,9 @@ func (h *loader) lendMemory() {
 	switch {
 	case h.memory.Limit <= 0 || !h.disk.Rows.IsOpen():
 	case h.config.Manual:
-		h.disk.Rows.Lend(-h.memory.Excess())
+		h.disk.Rows.Lend(h.memory.RoomForRows())
 	default:
-		h.exec.Go(func() { h.disk.Rows.Lend(-h.memory.Excess()) }) // heartbeats must not wait
+		h.exec.Go(func() { h.disk.Rows.Lend(h.memory.RoomForRows()) }) // heartbeats must not wait
 	}
 }
 

@@ -55,6 +55,7 @@ type residence struct {
 	visited  bool        // it was probably loaded only for a visit, see ExpectVisits
 	examined bool        // it leads on without a new entry, so the findings about its tables still hold
 	folds    bool        // it was loaded to take a snapshot
+	returns  uint8       // see residency.Numbers
 	loadedAt uint32      // see secondOf; 0 if it was never unloaded
 }
 
@@ -249,7 +250,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, effectsWait time.D
 	u := &residency.Unloaded{
 		Numbers: residency.Numbers{
 			Index: rested.Index, Round: rested.Round, ConfigIndex: info.ConfigIndex, Size: a.Snapshots.SnapshotSize(),
-			Due: a.NextDue(), Created: m.spec.Created,
+			Due: a.NextDue(), Created: m.spec.Created, Returns: m.stay.returns,
 			LeftAt: h.memory.UnloadedEarly(), Timers: residency.CountTimers(a.TimerCount()), Tail: m.tail(),
 		},
 		Name: m.spec.Name, Nodes: residency.NodesOf(m.core.Configuration()),

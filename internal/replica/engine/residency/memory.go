@@ -16,8 +16,9 @@ import (
 // the node loads no more. usage.go deals with members that cannot be unloaded.
 //
 // If far more groups are in use than fit, most members would be displaced before their next call, and only displace others and busy the garbage collector until
-// then. So while the node churns, a member stays only if it came back soon: the others that have left meanwhile
-// would fill less than half of the memory. This is 2Q.
+// then. So while the node churns, a member stays only if it came back soon twice in a row: each time, the others
+// that had left meanwhile would fill less than half of the memory. This is 2Q, for which once is enough. But among
+// random calls, so many come back once that they would fill the memory.
 
 // Memory keeps the members of a node within their bound. Its exported fields do not change once it is used.
 type Memory struct {
@@ -26,6 +27,10 @@ type Memory struct {
 	Now   func() int64 // monotonic
 	// RowsStayInHeap says that the node has no disk for rows.
 	RowsStayInHeap bool
+
+	// States takes the memory that the members do not need, while the node churns. It is not part of Used.
+	States     StateCache
+	rowsCached atomic.Int64 // bytes, see TrimStates
 
 	cut      atomic.Int64  // bytes of Limit that members may not use, because the heap is near the limit of the process
 	critical atomic.Bool   // it is very near
@@ -151,11 +156,11 @@ func (b *Memory) RefusesLoads(quarters int64) bool {
 // WatchHeap lowers the bound for members while the live heap is more than two thirds of the memory limit of the Go runtime. Only the program knows
 // what some machines need, and it may need more itself. cached is the part of the heap that gives way to members.
 func (b *Memory) WatchHeap(cached int64) {
-	b.peak.Store(max(b.peak.Load(), b.Used()))
+	b.peak.Store(max(b.peak.Load(), b.Used()+b.States.Bytes()))
 	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	if metrics.Read(s); s[0].Value.Uint64() != b.cycle {
 		b.cycle = s[0].Value.Uint64()
-		b.FollowHeap(max(int64(s[1].Value.Uint64())-cached, 0), int64(s[2].Value.Uint64()))
+		b.FollowHeap(max(int64(s[1].Value.Uint64())-cached-b.States.Bytes(), 0), int64(s[2].Value.Uint64()))
 	}
 }
 
@@ -176,7 +181,7 @@ func (b *Memory) Freed() { b.freed.Store(true) }
 // as much free memory as is in use, for a program that soon needs it again. It costs a garbage collection.
 func (b *Memory) ReturnMemory() {
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	if metrics.Read(heap); !b.freed.Swap(false) || b.peak.Load()-b.Used() < int64(heap[0].Value.Uint64()/4) {
+	if metrics.Read(heap); !b.freed.Swap(false) || b.peak.Load()-b.Used()-b.States.Bytes() < int64(heap[0].Value.Uint64()/4) {
 		return
 	}
 	b.peak.Store(0)
@@ -229,9 +234,42 @@ func (b *Memory) Shortage() (Shortage, bool) {
 // UnloadedEarly counts the members that were unloaded before their time, to make room. It wraps around.
 func (b *Memory) UnloadedEarly() uint32 { return b.left.Load() }
 
-// CameBackSoon reports whether fewer members have left since this one than fill half of the memory.
-func (b *Memory) CameBackSoon(u *Unloaded) bool {
-	return 2*int64(b.left.Load()-u.LeftAt) < b.capacity()
+// popularAfter is how often in a row a member must come back soon to stay.
+const popularAfter = 2
+
+// Return returns the Returns of a member that is needed now, and whether it is popular enough to stay in memory.
+func (b *Memory) Return(u *Numbers) (returns uint8, popular bool) {
+	if 2*int64(b.left.Load()-u.LeftAt) >= b.capacity() {
+		return 0, false
+	}
+	returns = min(u.Returns+1, popularAfter)
+	return returns, returns == popularAfter
+}
+
+// RoomForStates returns how much memory States may use. It shares what the members leave with the cache of rows: each
+// can claim half, and may use what the other does not.
+func (b *Memory) RoomForStates() int64 {
+	spare := b.spare()
+	return spare - min(b.rowsCached.Load(), spare/2)
+}
+
+// RoomForRows is RoomForStates for the cache of rows.
+func (b *Memory) RoomForRows() int64 {
+	spare := b.spare()
+	return spare - min(b.States.Bytes(), spare/2)
+}
+
+func (b *Memory) spare() int64 { return max(b.bound()-b.Used(), 0) }
+
+// TrimStates makes States give way to the members, and to a cache of rows that has so many bytes. It runs with each
+// heartbeat.
+func (b *Memory) TrimStates(rowsCached int64) {
+	b.rowsCached.Store(rowsCached)
+	if b.Churns() {
+		b.States.Shrink(b.RoomForStates())
+	} else {
+		b.States.Clear()
+	}
 }
 
 // Lags says that unloading does not keep up, until a monotonic time.

@@ -185,9 +185,9 @@ func (t *Table) GiveUpOutlook(g ident.GroupID, index uint64, now int64) bool {
 }
 
 // BeginPoll gives a new round to a record that leads an idle group, and returns it, see consensus.Poll. It returns nil
-// for any other member, for one that came back soon, and if admit refuses it. admit runs while the table is locked.
+// for any other member, for one that is popular, and if admit refuses it. admit runs while the table is locked.
 //
-// For memory, the poll counts as a load that ends at once. So the member is loaded if another call follows soon.
+// For memory, the poll counts as a load that ends at once. So the member is loaded if more calls follow soon.
 func (t *Table) BeginPoll(g ident.GroupID, memory *Memory, admit func(*Unloaded) bool) *Unloaded {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -197,12 +197,13 @@ func (t *Table) BeginPoll(g ident.GroupID, memory *Memory, admit func(*Unloaded)
 	}
 	u := new(t.unloaded.member(row))
 	c := u.Common
-	if !c.Leads() || !c.Follows || c.LastTerm != c.Term || c.Changing || memory.CameBackSoon(u) || !admit(u) {
+	returns, popular := memory.Return(&u.Numbers)
+	if !c.Leads() || !c.Follows || c.LastTerm != c.Term || c.Changing || popular || !admit(u) {
 		return nil
 	}
 	memory.LeftEarly()
 	row.Round++
-	row.LeftAt = memory.UnloadedEarly()
+	row.LeftAt, row.Returns = memory.UnloadedEarly(), returns
 	u.Numbers = row.Numbers
 	return u
 }
