@@ -84,7 +84,7 @@ func (h *catchUpHost) plan(g ident.GroupID, node uint64) (c consensus.CatchUp, n
 
 func (h *catchUpHost) State(g ident.GroupID, c *consensus.CatchUp, note []byte) (consensus.Message, bool) {
 	_, u := h.find(g)
-	if u == nil {
+	if u == nil || h.host.Snapshots.streams.CountsAll() { // only streams keep to an operator's limit
 		return consensus.Message{}, false
 	}
 	return h.records.StateMessage(g, u, c, note)

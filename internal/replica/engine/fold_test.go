@@ -152,9 +152,11 @@ func testOnlyMembersThatComeBackSoonStayWhileANodeChurns(t *testing.T) {
 	if !passes() {
 		t.Error("a member stays that has been away for long")
 	}
-	c.command(g1, Proposal{Body: number(1)})
-	c.awaitUnloaded(g1, 1)
-	if passes() {
-		t.Error("a member leaves again that has just come back")
+	for returns, want := range []bool{true, false} {
+		c.command(g1, Proposal{Body: number(1)})
+		c.awaitUnloaded(g1, 1)
+		if passes() != want {
+			t.Errorf("a member that has come back soon %d times leaves again: %t", returns+1, !want)
+		}
 	}
 }

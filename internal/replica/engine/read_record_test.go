@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
 
 // ask queries the object at a node as if many other groups had been called since its last call.
@@ -43,11 +44,31 @@ func TestARecordAnswersQueriesWhileItsNodeChurns(t *testing.T) {
 		}
 
 		loads := o.counts(1).Loads
-		if _, err := o.host(1).Calls.Query(t.Context(), g1, behavingCommand("get").Body); err != nil {
-			t.Fatal(err)
+		for i, loaded := range []bool{false, true} {
+			if _, err := o.host(1).Calls.Query(t.Context(), g1, behavingCommand("get").Body); err != nil {
+				t.Fatal(err)
+			}
+			if (o.counts(1).Loads > loads) != loaded {
+				t.Errorf("after %d more queries at once, the object is loaded: %t", i+1, !loaded)
+			}
 		}
-		if o.counts(1).Loads == loads {
-			t.Error("an object that is queried again at once is not loaded")
+	})
+}
+
+func TestHazard293_ACachedStateAnswersOnlyUntilTheNextCommand(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newCrampedObject(t)
+		for range 3 {
+			o.growTails("step")
+			o.withoutLoads(func() {
+				o.wantAnswer(1)
+				_, u := o.host(1).loader.find(g1)
+				version := residency.StateVersion{Group: g1, Index: u.Index, Term: u.Common.LastTerm}
+				if o.host(1).memory.States.Get(version) == nil {
+					t.Errorf("the state at %d is not cached", u.Index)
+				}
+				o.wantAnswer(1)
+			}, 1, 2, 3)
 		}
 	})
 }

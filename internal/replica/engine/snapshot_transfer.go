@@ -137,6 +137,11 @@ func (h *Snapshots) Snapshot(from ident.NodeID, header []byte, body io.Reader) e
 	if err != nil {
 		return fmt.Errorf("receive the snapshot: %w", err)
 	}
+	return m.offerSnapshot(from, msg, s)
+}
+
+// offerSnapshot passes a received snapshot to the event loop.
+func (m *member) offerSnapshot(from ident.NodeID, msg consensus.Message, s durable.Written) error {
 	if !m.loop.call(func() { m.snapshotReceived(from, msg, s) }) {
 		s.Writer.Abort()
 		return ErrStopped
@@ -148,15 +153,19 @@ func (h *Snapshots) Snapshot(from ident.NodeID, header []byte, body io.Reader) e
 // loop.
 func (m *member) receiveSmallState(from ident.NodeID, msg consensus.Message) {
 	_, state := records.SplitNote(&msg)
-	if len(state) == 0 {
+	if len(state) == 0 || !m.routes.SpeaksFor(m.core, from, msg.From) {
 		return
 	}
 	h, body := m.host, bytes.NewReader(bytes.Clone(state))
 	msg.Note, msg.Entries = nil, nil // they belong to the event loop
 	h.snapshotWorkers.Push(func() {
 		s := h.disk.ReceiveFor(h.ctx, m.spec.Key(), body, false)
-		if s.Err == nil && !m.loop.call(func() { m.snapshotReceived(from, msg, s) }) {
-			s.Writer.Abort()
+		err := s.Err
+		if err == nil {
+			err = m.offerSnapshot(from, msg, s)
+		}
+		if err != nil { // the leader notices, and sends its state again
+			h.log.Debug("a snapshot could not be received", "group", m.spec.Name, "peer", from, "error", err)
 		}
 	})
 }

@@ -31,6 +31,12 @@ var recordMutants = []Mutant{
 		CaughtBy: simulatedRecords,
 	},
 	{
+		Name: "record-caches-a-state-under-the-next-index", Hazard: 293, File: "internal/replica/engine/read_record.go",
+		Old:      "c.cache(version)",
+		New:      "version.Index++; c.cache(version)",
+		CaughtBy: simulatedRecords,
+	},
+	{
 		Name: "poll-counts-an-earlier-round", Hazard: 293, File: "consensus/poll.go",
 		Level: ByTest, Why: "the late answer must arrive during the next poll, after another member was elected",
 		Old: "m.Context != p.Round", New: "m.Context > p.Round",

@@ -29,8 +29,12 @@ func (n *Node) StateMessage(
 	}
 	config, err := consensus.DecodeConfiguration(s.Config)
 	m := c.Snapshot(config, s.ConfigIndex)
-	m.Note = append(append(binary.AppendUvarint(nil, uint64(len(outlook))), outlook...), state...)
+	m.Note = joinNote(outlook, state)
 	return m, err == nil
+}
+
+func joinNote(outlook, state []byte) []byte {
+	return append(append(binary.AppendUvarint(nil, uint64(len(outlook))), outlook...), state...)
 }
 
 // SplitNote returns the encoded outlook of a message, and the state that it carries. Each is empty if there is none.

@@ -45,6 +45,9 @@ func (l *Limiter) Set(out, in Limit) {
 	l.receivesAll.Store(in.All)
 }
 
+// CountsAll reports whether a limit of this node also applies to small snapshots.
+func (l *Limiter) CountsAll() bool { return l.sendsAll.Load() || l.receivesAll.Load() }
+
 // receiver is a node that gets small snapshots, or others.
 type receiver struct {
 	node  ident.NodeID
