@@ -143,7 +143,7 @@ func testOnlyMembersThatComeBackSoonStayWhileANodeChurns(t *testing.T) {
 	c.command(g1, Proposal{Body: number(1)})
 	c.awaitUnloaded(g1, 1) // a new one has not come back
 	passes := func() (passing bool) {
-		must[*member](t)(h.loader.onMember(g1, func(m *member) { passing = m.stay.passing }))
+		must[*member](t)(h.loader.onMember(g1, func(m *member) { passing = m.stay.probation > 0 }))
 		return passing
 	}
 	for range capacity {

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/damage"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -138,7 +139,10 @@ func (h *Lifecycle) start(r durable.Record, leader consensus.MemberID, turnAt in
 		return h.startStopped(&r.Spec)
 	}
 	m := h.loader.newMember(r)
-	if m.stay.passing = h.memory.Churns(); r.Fenced == 0 {
+	if h.memory.Churns() {
+		m.stay.probation = residency.FullProbation
+	}
+	if r.Fenced == 0 {
 		m.turnAt = turnAt
 	}
 	atomics.Store(&m.info, &Info{Group: r.Group, Name: r.Name, Type: r.Type, Member: r.Member, Fenced: r.Fenced})

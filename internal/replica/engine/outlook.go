@@ -25,15 +25,18 @@ func (m *member) outlook() records.Outlook {
 	}
 	mark := a.MarkAt(last)
 	switch {
-	case !m.fitsRecord() || mark.Index == 0:
+	case !m.fitsRecord() || mark.Index == 0 && !m.timersWait():
 		return records.Outlook{Kind: records.Unusual}
 	case a.Ledger().Errands && a.Ledger().Transacts:
 		return records.Outlook{Kind: records.Transacting}
-	case a.Leadership.HasEffects():
+	case m.hasWork():
 		return records.Outlook{Kind: records.Busy}
 	}
 	return records.Outlook{Kind: records.Idle, At: a.NextDue(), Mark: mark.Due}
 }
+
+// hasWork reports whether the group needs a leader even before its next timer.
+func (m *member) hasWork() bool { return m.applier.Leadership.HasEffects() || m.timersWait() }
 
 // fitsRecord reports whether the member is a small object of which operators need to see no more than a record shows. A
 // large state is loaded with its leader's, so that it is ready to take over.
@@ -41,7 +44,9 @@ func (m *member) fitsRecord() bool {
 	a := &m.applier
 	inUse := a.Sealed() == 0 && !a.Ledger().Dormant && !a.AwaitsRestore() && a.TimerTrouble() == nil
 	maySleep := a.UnloadAfter() > 0 && liveness.MayUnload(a.Config())
-	return a.IsObject() && inUse && maySleep && a.Snapshots.SnapshotSize() <= durable.LongSnapshot
+	// The next snapshot has the arguments of new effects. A member that began to leave with them would have to return.
+	newEffects := min(a.Leadership.Effects().Bytes(), a.Snapshots.LogBytes())
+	return a.IsObject() && inUse && maySleep && max(a.Snapshots.SnapshotSize(), newEffects) <= durable.LongSnapshot
 }
 
 // mayFollowAsRecord reports whether the member's record may use the rules of consensus.Record. That of a leader does

@@ -52,7 +52,7 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 
 // passes reports whether the member leaves the memory as soon as its calls have ended.
 func (m *member) passes() bool {
-	return m.stay.passing && m.core.LastIndex() > 1 && m.host.memory.Churns()
+	return m.stay.probation > 0 && m.core.LastIndex() > 1 && m.host.memory.Churns()
 }
 
 // updatePace lets the pace follow the core. It is called whenever a member may have changed, after its output is collected.

@@ -186,7 +186,7 @@ func (h *Calls) leading(g ident.GroupID) (*member, error) {
 	switch info := m.published(); {
 	case info.Failed != nil:
 		return nil, info.Failed
-	case info.Asleep && info.Leader == 0:
+	case info.Asleep && info.Leader == 0 && h.directory.MayElect(g):
 		return nil, applier.ErrUnloaded // as if it were: load elects a leader
 	case info.Role != consensus.Leader:
 		return nil, &NotLeaderError{Group: m.spec.Name, Leader: info.Leader, Term: info.Term}
@@ -205,7 +205,9 @@ func (h *Calls) refusalOf(g ident.GroupID) error {
 	case u == nil:
 		return h.directory.absence(g)
 	}
-	if info := h.directory.infoOf(g, u); info.Role != consensus.Leader && info.Leader != 0 {
+	// Without a quorum, a member that tried to get elected would stay awake, and so in memory, until the others return.
+	info := h.directory.infoOf(g, u)
+	if info.Role != consensus.Leader && (info.Leader != 0 || !h.loader.health.tally(u).Quorum()) {
 		return &NotLeaderError{Group: u.Name, Leader: info.Leader, Term: info.Term}
 	}
 	return applier.ErrUnloaded

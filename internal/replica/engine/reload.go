@@ -320,14 +320,14 @@ func (m *member) reloaded(err error) {
 	if leaderless && u.Work != residency.NoWork {
 		m.core.Wake()
 	}
+	electsNobody := onlyFolds(waiters) || leaderless && !h.Health.tally(u).Quorum()
 	if err == nil && (u.Open > 0 || u.AwaitsFirstEntry()) {
 		m.core.AskForLeader()
-	} else if err == nil && onlyFolds(waiters) && u.Work == residency.NoWork && h.Health.behind.Of(g) == nil {
+	} else if err == nil && electsNobody && u.Work == residency.NoWork && h.Health.behind.Of(g) == nil {
 		m.core.SleepLeaderless()
 	}
 	m.peers.nodes = u.AppendOthers(m.peers.inline[:0], h.node) // they were counted all the time
-	returns, popular := h.memory.Return(&u.Numbers)
-	m.stay.returns, m.stay.passing = returns, h.memory.Churns() && !popular
+	m.stay.probation = h.memory.Probation(&u.Numbers)
 	m.stay.visited = (leaderless || u.Common.Inherited) && h.memory.ExpectsVisits(m.spec.Type)
 	m.stay.loadedAt = secondOf(h.exec.Monotonic())
 	m.leaderBoot = u.Common.LeaderBoot

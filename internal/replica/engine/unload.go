@@ -47,16 +47,15 @@ func (h *Health) tally(u *residency.Unloaded) liveness.Tally {
 
 // residence decides how long a member stays in memory. Any goroutine may use its atomic fields.
 type residence struct {
-	bytes    int64       // counted in eventLoop.bytes
-	unloadAt int64       // monotonic time at which it is unloaded if it sleeps on
-	used     atomic.Bool // by local queries, which do not wake the group
-	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
-	passing  bool        // it leaves the memory when its calls end, see residency.Memory.Churns
-	visited  bool        // it was probably loaded only for a visit, see ExpectVisits
-	examined bool        // it leads on without a new entry, so the findings about its tables still hold
-	folds    bool        // it was loaded to take a snapshot
-	returns  uint8       // see residency.Numbers
-	loadedAt uint32      // see secondOf; 0 if it was never unloaded
+	bytes     int64       // counted in eventLoop.bytes
+	unloadAt  int64       // monotonic time at which it is unloaded if it sleeps on
+	used      atomic.Bool // by local queries, which do not wake the group
+	early     atomic.Bool // memory is short, so it does not wait for UnloadAfter
+	probation uint8       // unless 0, it leaves the memory when its calls end, see residency.Memory.Probation
+	visited   bool        // it was probably loaded only for a visit, see ExpectVisits
+	examined  bool        // it leads on without a new entry, so the findings about its tables still hold
+	folds     bool        // it was loaded to take a snapshot
+	loadedAt  uint32      // see secondOf; 0 if it was never unloaded
 }
 
 const (
@@ -78,11 +77,10 @@ func (m *member) idle() bool {
 	if !m.isUnused() {
 		return false
 	}
-	ld := &m.applier.Leadership
-	if ld.HasEffects() && m.onlyWaits() {
+	if m.hasWork() && m.onlyWaits() {
 		return m.mayLeaveUntilDue()
 	}
-	return ld.Effects().Runs() == 0 && (!ld.HasEffects() && m.mayLeaveUntilDue() || m.onlyFollows())
+	return m.applier.Leadership.Effects().Runs() == 0 && (!m.hasWork() && m.mayLeaveUntilDue() || m.onlyFollows())
 }
 
 // isUnused reports whether no call, watched query or hook needs the member.
@@ -250,7 +248,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, effectsWait time.D
 	u := &residency.Unloaded{
 		Numbers: residency.Numbers{
 			Index: rested.Index, Round: rested.Round, ConfigIndex: info.ConfigIndex, Size: a.Snapshots.SnapshotSize(),
-			Due: a.NextDue(), Created: m.spec.Created, Returns: m.stay.returns,
+			Due: a.NextDue(), Created: m.spec.Created, Probation: m.stay.probation,
 			LeftAt: h.memory.UnloadedEarly(), Timers: residency.CountTimers(a.TimerCount()), Tail: m.tail(),
 		},
 		Name: m.spec.Name, Nodes: residency.NodesOf(m.core.Configuration()),
@@ -263,7 +261,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, effectsWait time.D
 			Follows: m.mayFollowAsRecord(), RemoveAfter: time.Duration(a.RemoveAfter()),
 		},
 	}
-	if a.Leadership.HasEffects() {
+	if m.hasWork() {
 		u.Work, u.Due = m.outlook().Work(), m.dueWithWork(effectsWait)
 	}
 	if !m.disk.Mark().Recorded && m.disk.ChangedLease() == nil {
@@ -287,13 +285,14 @@ func (m *member) mayLeaveUntilDue() bool {
 	if !m.applier.HasDue() {
 		return true
 	}
-	// Timers that wait need a leader that watches the builds. A group whose time is ahead of the clocks counts it by itself, see stamp.
+	// A group whose time is ahead of the clocks counts it by itself, see stamp.
 	a, now := &m.applier, m.host.Clock.Now().UnixNano()
 	groupTime := a.Time()
 	if m.role == consensus.Leader {
 		groupTime = m.stamp() // what it has counted since the last entry is only in its memory
 	}
-	return !a.TimersWait() && groupTime <= now+int64(liveness.ClockTolerance) && m.host.members.MayLeaveUntil(m.applier.NextDue(), now)
+	due := a.NextDue() // 0 if all timers wait for a build
+	return groupTime <= now+int64(liveness.ClockTolerance) && (due == 0 || m.host.members.MayLeaveUntil(due, now))
 }
 
 // keepAppointments loads the members that have something to do soon. It runs with each heartbeat.

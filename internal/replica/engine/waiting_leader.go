@@ -33,10 +33,13 @@ func (h *shared) waitingBytes() int64 {
 	return bytes
 }
 
-// onlyWaits reports whether the member is a leader whose effects and messages let it leave.
+// onlyWaits reports whether the member is a leader whose effects, messages and timers let it leave.
 func (m *member) onlyWaits() bool {
 	h, ld := m.host, &m.applier.Leadership
 	if ld.Leading() == 0 || m.outlook().Kind != records.Busy {
+		return false
+	}
+	if m.timersWait() && !m.mayLeaveWaitingTimers() {
 		return false
 	}
 	if m.applier.Ledger().Errands && (h.config.Courier == nil || !h.config.Courier.MayUnload(m.spec.Group)) {
@@ -45,7 +48,7 @@ func (m *member) onlyWaits() bool {
 	return h.waitingBytes() <= h.memory.SuspensionBudget() && ld.EffectsWait(residency.LeastAbsence)
 }
 
-// dueWithWork returns when the record of a member with effects or messages is due. effectsWait is from StopIdle.
+// dueWithWork returns when the record of a member with work is due. effectsWait is from StopIdle.
 func (m *member) dueWithWork(effectsWait time.Duration) int64 {
 	now := m.host.Clock.RoughNow()
 	if m.applier.Leadership.Leading() == 0 {
@@ -54,6 +57,9 @@ func (m *member) dueWithWork(effectsWait time.Duration) int64 {
 	wait := cmp.Or(effectsWait, courierTimeout)
 	if m.applier.Ledger().Errands {
 		wait = min(wait, courierTimeout)
+	}
+	if m.timersWait() {
+		wait = min(wait, unloadedReviewPause)
 	}
 	return rsm.Earliest(m.applier.NextDue(), now+int64(wait))
 }

@@ -20,6 +20,21 @@ import (
 // reviewPause is how often a leader looks for a voter that can run the timers that wait, while builds differ.
 const reviewPause = 2 * time.Second
 
+// unloadedReviewPause is how soon a leader is loaded again that has left timers waiting.
+const unloadedReviewPause = time.Minute
+
+// timersWait reports whether the group has timers that wait for a build.
+func (m *member) timersWait() bool { return m.applier.TimersWait() && m.applier.HasDue() }
+
+// mayLeaveWaitingTimers reports whether a leader may be unloaded although timers wait. Its record does not notice a new
+// build, so it stays while there is room.
+func (m *member) mayLeaveWaitingTimers() bool {
+	_, holds := m.nextHold()
+	r := m.upkeep.review
+	reviewed := r != nil && !r.running && !m.upkeep.reviewDue(m)
+	return reviewed && !holds && (m.stay.early.Load() || m.host.memory.Excess() > 0)
+}
+
 // A review is the leader's last look at the timers that wait. Only the event loop uses it.
 type review struct {
 	of       *applier.TimerOperations

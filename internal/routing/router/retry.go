@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/cache"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/errortable"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -150,10 +151,14 @@ func Retriable(err error) bool {
 	return retry == errortable.Anywhere || retry == errortable.OnlyByNode
 }
 
-// withLast adds the text of the previous round's error, if the call's deadline has cut a lookup short.
+// withLast adds the previous round's error, if the call's deadline has cut a lookup short. Only an overload can be
+// matched, because callers must react to that however the call has ended.
 func withLast(name string, err, last error) error {
 	if last == nil || !errors.Is(err, context.DeadlineExceeded) {
 		return err
+	}
+	if errors.Is(last, group.ErrOverloaded) {
+		return fmt.Errorf("%w; last: %w", err, last)
 	}
 	return fmt.Errorf("%w; last: %v", err, noLeader(name, last))
 }

@@ -116,7 +116,7 @@ var recordMutants = []Mutant{
 	},
 	{
 		Name: "record-forgets-a-pending-effect", Hazard: 294, File: "internal/replica/engine/outlook.go",
-		Old: "case a.Leadership.HasEffects():", New: "case false:",
+		Old: "case m.hasWork():", New: "case false:",
 		Level: ByTest, Why: "the simulator calls all groups in the end, which elects their leaders",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard294_RecordsTakeOver",
 	},

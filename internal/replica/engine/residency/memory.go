@@ -234,16 +234,18 @@ func (b *Memory) Shortage() (Shortage, bool) {
 // UnloadedEarly counts the members that were unloaded before their time, to make room. It wraps around.
 func (b *Memory) UnloadedEarly() uint32 { return b.left.Load() }
 
-// popularAfter is how often in a row a member must come back soon to stay.
-const popularAfter = 2
+// FullProbation is how often in a row a member must come back soon before it stays.
+const FullProbation = 2
 
-// Return returns the Returns of a member that is needed now, and whether it is popular enough to stay in memory.
-func (b *Memory) Return(u *Numbers) (returns uint8, popular bool) {
-	if 2*int64(b.left.Load()-u.LeftAt) >= b.capacity() {
-		return 0, false
+// Probation returns the Probation of a record that is needed now. It is 0 if the member may stay in memory.
+func (b *Memory) Probation(u *Numbers) uint8 {
+	switch {
+	case !b.Churns():
+		return 0
+	case 2*int64(b.left.Load()-u.LeftAt) >= b.capacity():
+		return FullProbation
 	}
-	returns = min(u.Returns+1, popularAfter)
-	return returns, returns == popularAfter
+	return max(u.Probation, 1) - 1
 }
 
 // RoomForStates returns how much memory States may use. It shares what the members leave with the cache of rows: each

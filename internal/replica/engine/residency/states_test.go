@@ -92,7 +92,10 @@ func TestCachedStatesGiveWayToMembersAndRows(t *testing.T) {
 
 func TestAMemberIsPopularIfItCameBackSoonTwiceInARow(t *testing.T) {
 	b := &Memory{Limit: 100 * MemberOverhead, Now: func() int64 { return 0 }}
-	var member Numbers
+	for range b.capacity() {
+		b.LeftEarly()
+	}
+	member := Numbers{LeftAt: b.UnloadedEarly(), Probation: FullProbation}
 	for i, step := range []struct {
 		others  int
 		popular bool
@@ -100,10 +103,9 @@ func TestAMemberIsPopularIfItCameBackSoonTwiceInARow(t *testing.T) {
 		for range step.others {
 			b.LeftEarly()
 		}
-		returns, popular := b.Return(&member)
-		if popular != step.popular {
+		member.Probation, member.LeftAt = b.Probation(&member), b.UnloadedEarly()
+		if popular := member.Probation == 0; popular != step.popular {
 			t.Errorf("call %d, after %d others: popular is %t", i+1, step.others, popular)
 		}
-		member.Returns, member.LeftAt = returns, b.UnloadedEarly()
 	}
 }

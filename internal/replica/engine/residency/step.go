@@ -197,13 +197,13 @@ func (t *Table) BeginPoll(g ident.GroupID, memory *Memory, admit func(*Unloaded)
 	}
 	u := new(t.unloaded.member(row))
 	c := u.Common
-	returns, popular := memory.Return(&u.Numbers)
-	if !c.Leads() || !c.Follows || c.LastTerm != c.Term || c.Changing || popular || !admit(u) {
+	probation := memory.Probation(&u.Numbers)
+	if !c.Leads() || !c.Follows || c.LastTerm != c.Term || c.Changing || probation == 0 || !admit(u) {
 		return nil
 	}
 	memory.LeftEarly()
 	row.Round++
-	row.LeftAt, row.Returns = memory.UnloadedEarly(), returns
+	row.LeftAt, row.Probation = memory.UnloadedEarly(), probation
 	u.Numbers = row.Numbers
 	return u
 }

@@ -37,7 +37,7 @@ type Numbers struct {
 	Timers      uint16 // see CountTimers
 	Tail        uint8  // the size of the entries behind the snapshot of a small object, see MaxTail
 	Open        uint8  // how many of these entries come after Index
-	Returns     uint8  // how often in a row it has come back soon, see Memory.Return
+	Probation   uint8  // how many more times it must come back soon before it stays, see Memory.Probation
 	Work        Work
 }
 
