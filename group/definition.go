@@ -43,16 +43,17 @@ type definition struct {
 	maxKeys         int           // see KeepKeys
 	leaseDrift      time.Duration // see LeaseDrift
 
-	operations map[string]*operation
-	keyQuotas  map[string]typedef.KeyQuota // of the commands that have their own
-	actions    map[string]action
-	migrations map[int]migration    // by the version that they read
-	history    codec.History        // of codec and former
-	former     map[int]*codec.Codec // of the states that they read
-	sentinels  []error
-	tables     *tables.Schema // nil if there are none
-	global     globalIndexes
-	closed     atomic.Bool // a machine reads the fields above
+	operations   map[string]*operation
+	stateQueries map[string]bool             // see StateQueries
+	keyQuotas    map[string]typedef.KeyQuota // of the commands that have their own
+	actions      map[string]action
+	migrations   map[int]migration    // by the version that they read
+	history      codec.History        // of codec and former
+	former       map[int]*codec.Codec // of the states that they read
+	sentinels    []error
+	tables       *tables.Schema // nil if there are none
+	global       globalIndexes
+	closed       atomic.Bool // a machine reads the fields above
 }
 
 // A stateType makes and copies the states of one Go type S.

@@ -44,6 +44,7 @@ type operation struct {
 type operationFunc struct {
 	argument, result any // nil pointers that give the types
 	missing          bool
+	needsMeta        bool
 	run              func(meta Meta, state, arg any) (result any, err error)
 }
 
@@ -76,7 +77,7 @@ func QueryWithMeta[S, A, R any](d *Definition[S], name string, fn func(Meta, *S,
 
 //go:noinline
 func withoutMeta[S, A, R any](fn func(*S, A) (R, error)) operationFunc {
-	return operationFunc{(*A)(nil), (*R)(nil), fn == nil, func(_ Meta, state, arg any) (any, error) {
+	return operationFunc{(*A)(nil), (*R)(nil), fn == nil, false, func(_ Meta, state, arg any) (any, error) {
 		result, err := fn(state.(*S), *arg.(*A))
 		return &result, err
 	}}
@@ -84,7 +85,7 @@ func withoutMeta[S, A, R any](fn func(*S, A) (R, error)) operationFunc {
 
 //go:noinline
 func withMeta[S, A, R any](fn func(Meta, *S, A) (R, error)) operationFunc {
-	return operationFunc{(*A)(nil), (*R)(nil), fn == nil, func(meta Meta, state, arg any) (any, error) {
+	return operationFunc{(*A)(nil), (*R)(nil), fn == nil, true, func(meta Meta, state, arg any) (any, error) {
 		result, err := fn(meta, state.(*S), *arg.(*A))
 		return &result, err
 	}}
@@ -117,8 +118,17 @@ func (d *definition) addOperation(name string, query bool, fn operationFunc) *op
 	o.replies = sync.OnceValue(func() *codec.Codec { return replyCodec(argument, result) })
 	o.renamedResult = sync.OnceValue(func() *codec.Codec { return o.result.Inheriting(d.storedCodecs()) })
 	d.operations[name] = o
+	if query && !fn.needsMeta {
+		if d.stateQueries == nil {
+			d.stateQueries = make(map[string]bool)
+		}
+		d.stateQueries[name] = true
+	}
 	return o
 }
+
+// StateQueries implements typedef.Definition.
+func (d *definition) StateQueries() map[string]bool { return d.stateQueries }
 
 // Call sends the operation to a group and returns its result. c is usually a node of the fleet. If the operation itself
 // returned an error, the error is a [MachineError]. For all other errors, [OutcomeOf] says whether a command was applied.

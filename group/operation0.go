@@ -35,7 +35,7 @@ func Query0WithMeta[S, R any](d *Definition[S], name string, fn func(Meta, *S) (
 
 //go:noinline
 func onlyState[S, R any](fn func(*S) (R, error)) operationFunc {
-	return operationFunc{(*None)(nil), (*R)(nil), fn == nil, func(_ Meta, state, _ any) (any, error) {
+	return operationFunc{(*None)(nil), (*R)(nil), fn == nil, false, func(_ Meta, state, _ any) (any, error) {
 		result, err := fn(state.(*S))
 		return &result, err
 	}}
@@ -43,7 +43,7 @@ func onlyState[S, R any](fn func(*S) (R, error)) operationFunc {
 
 //go:noinline
 func withoutArgument[S, R any](fn func(Meta, *S) (R, error)) operationFunc {
-	return operationFunc{(*None)(nil), (*R)(nil), fn == nil, func(meta Meta, state, _ any) (any, error) {
+	return operationFunc{(*None)(nil), (*R)(nil), fn == nil, true, func(meta Meta, state, _ any) (any, error) {
 		result, err := fn(meta, state.(*S))
 		return &result, err
 	}}

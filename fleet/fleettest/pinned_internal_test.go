@@ -59,7 +59,8 @@ func buildAlarms(canRing bool) alarms {
 	return a
 }
 
-func TestTimersThatWaitForABuildKeepNoMemberInMemory(t *testing.T) {
+// withWaitingTimers runs a test on a fleet whose build cannot run the overdue timers of its objects.
+func withWaitingTimers(t *testing.T, test func(*testing.T, *shop, alarms)) {
 	integration.Only(t)
 	t.Parallel()
 	Synctest(t, func(t *testing.T) {
@@ -69,25 +70,60 @@ func TestTimersThatWaitForABuildKeepNoMemberInMemory(t *testing.T) {
 		for i := range 3 {
 			s.Deploy(i, buildAlarms(false).objects)
 		}
-		time.Sleep(5 * time.Minute)
+		time.Sleep(3 * time.Minute)
 		s.expectWithinLimit()
-		status, err := s.Node(0).Status(t.Context())
-		if !slices.ContainsFunc(status.Problems, func(p view.Problem) bool { return p.Kind == "timers_wait" }) {
-			t.Errorf("the problems are %+v: %v", status.Problems, err)
+		if !s.reportsWaitingTimers() {
+			t.Error("the status does not say that timers wait")
 		}
+		test(t, s, a)
+		if s.reportsWaitingTimers() {
+			t.Error("the status still says that timers wait")
+		}
+	})
+}
 
+func (s *shop) reportsWaitingTimers() bool {
+	status, err := s.Node(0).Status(s.t.Context())
+	s.must(nil, err)
+	return slices.ContainsFunc(status.Problems, func(p view.Problem) bool { return p.Kind == "timers_wait" })
+}
+
+// expectRung uses local queries, which elect no leader that could still fire a timer.
+func (s *shop) expectRung(a alarms) {
+	for user := range waitingUsers {
+		if n, err := a.read.Call(s.t.Context(), s.Node(0), userName(user), group.Local()); n != 1 {
+			s.t.Fatalf("the timer of user %d has fired %d times: %v", user, n, err)
+		}
+	}
+}
+
+func TestWaitingTimersOfUnloadedLeadersFireAfterADeploy(t *testing.T) {
+	withWaitingTimers(t, func(t *testing.T, s *shop, a alarms) {
 		for i := range 3 {
 			s.Deploy(i, a.objects)
 		}
 		time.Sleep(2 * time.Minute)
-		status, err = s.Node(0).Status(t.Context())
-		if err != nil || len(status.Problems) > 0 {
-			t.Errorf("the problems are %+v: %v", status.Problems, err)
-		}
-		for user := range waitingUsers { // a local query elects no leader that could still fire the timer
-			if n, err := a.read.Call(t.Context(), s.Node(0), userName(user), group.Local()); n != 1 {
-				t.Fatalf("the timer of user %d has fired %d times: %v", user, n, err)
+		s.expectRung(a)
+	})
+}
+
+// The other two nodes keep running, so only the agenda makes their leaders look at the new build.
+func TestWaitingTimersOfUnloadedLeadersMoveToANodeThatCanRunThem(t *testing.T) {
+	withWaitingTimers(t, func(t *testing.T, s *shop, a alarms) {
+		s.Deploy(0, a.objects)
+		time.Sleep(2 * time.Minute)
+		s.expectRung(a)
+	})
+}
+
+func TestWaitingTimersOfUnloadedLeadersCanBeCanceled(t *testing.T) {
+	withWaitingTimers(t, func(t *testing.T, s *shop, _ alarms) {
+		for user := range waitingUsers {
+			filter := view.TimerFilter{Group: userName(user), Operation: "ring", Waiting: true}
+			if n, err := s.Node(0).CancelTimers(t.Context(), filter); n != 1 {
+				t.Fatalf("%d timers of user %d were canceled: %v", n, user, err)
 			}
 		}
+		time.Sleep(10 * time.Second)
 	})
 }

@@ -19,7 +19,11 @@ func (h *Maintenance) erasureHost() erasure.Host {
 	return erasure.Host{
 		Disk: &h.disk, Memory: &h.memory, Loops: h.config.Loops,
 		Load: h.loadToErase, MendSnapshot: h.loader.mendSnapshot, RaiseCut: h.clock.RaiseCut,
-		KeepsForLongCut: h.appliers.LongCut.Has, ForgetKeys: h.appliers.ChangedKeys.Forget,
+		KeepsForLongCut: h.appliers.LongCut.Has,
+		Forget: func(g ident.GroupID) {
+			h.appliers.ChangedKeys.Forget(g)
+			h.memory.States.Erase(g)
+		},
 		Unloaded: func(g ident.GroupID) *residency.Unloaded {
 			_, u := h.find(g)
 			return u

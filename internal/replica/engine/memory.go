@@ -73,21 +73,18 @@ func (l *eventLoop) makeRoom() {
 	}
 }
 
-// makeRoomForStates unloads small objects that sleep while the cache of states is full. Each makes room for about ten.
+// makeRoomForStates unloads small objects that sleep while the cache of states is full. Each makes room for many there.
+// They do not count as leaving early, because that would keep the node churning.
 func (l *eventLoop) makeRoomForStates() {
-	for looks := unloadsPerTick; looks > 0 && l.host.memory.States.IsFull(); looks-- {
+	for l.host.memory.States.IsFull() {
 		m := l.pickToLeave()
-		if m == nil || m.pace() != liveness.Asleep || !m.isCacheable() || !l.mayUnload() {
+		if m == nil || m.pace() != liveness.Asleep || !m.mayAnswerAsRecord() || !l.mayUnload() {
 			return
 		}
-		m.stay.early.Store(true)
-		l.unload(m)
+		if l.unload(m); m.pace() == liveness.Asleep {
+			return // it is still needed
+		}
 	}
-}
-
-// isCacheable reports whether the member's state is small enough for the cache.
-func (m *member) isCacheable() bool {
-	return m.applier.IsObject() && m.stay.bytes <= residency.BytesToLoad(residency.MaxCachedState)
 }
 
 // pickToLeave returns the member that is missed least among the next few, or nil if none of them may leave. Leaders

@@ -1,12 +1,11 @@
 package engine
 
 import (
-	"bytes"
 	"context"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
@@ -23,8 +22,10 @@ import (
 
 // While a node churns, most leaders would be unloaded again right after a query. Such a leader stays a record instead.
 // A poll confirms that it leads, and the caller's goroutine answers from a copy of the state, which it then drops. If
-// anything is unusual, the query loads the member after all. The encoded state is cached, so the next query needs
-// neither the snapshot nor the tail.
+// anything is unusual, the query loads the member after all.
+//
+// Most of that time goes into the snapshot and the tail. So the node caches the bare states of such leaders, which is
+// all that a query without a Meta can see.
 
 // maxCopiedState is the largest snapshot that is copied for a query. With a larger one, a load costs little more, and a
 // member remembers its checks of the tables.
@@ -60,8 +61,8 @@ func (h *Calls) grantAsRecord(g ident.GroupID, done func(ReadGrant, error)) bool
 // queryRecord answers a query that a record has granted, or returns ErrNeedsMember.
 func (h *Calls) queryRecord(ctx context.Context, g *ReadGrant, q typedef.Query) ([]byte, error) {
 	began := scheduler.Elapsed(h.exec)
-	c := h.copyState(g.Group, g.Record)
-	if c == nil || c.leaderHasWork() {
+	c := h.copyState(g.Group, g.Record, q)
+	if c == nil {
 		return nil, ErrNeedsMember
 	}
 	result, err := c.applier.Queries.Query(h.Waited(ctx, timing.Queue, began), q)
@@ -83,16 +84,15 @@ type stateCopy struct {
 	applier     applier.Applier
 }
 
-// copyState returns nil if the member must be loaded, which also reports any damage.
-func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded) *stateCopy {
+// copyState returns as much of the state as a query needs. It returns nil if the member must be loaded, which also
+// reports any damage.
+func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded, q typedef.Query) *stateCopy {
 	r, err := h.directory.recordOf(g, u)
 	if err != nil || r.Fenced != 0 || r.Differs != nil || h.types[r.Type] == nil || h.loader.checkAside(g) != nil {
 		return nil
 	}
 	config, err := h.loader.decodeConfig(r.Config)
-	version := residency.StateVersion{Group: g, Index: u.Index, Term: u.Common.LastTerm}
-	small, cached := h.openForCopy(r.Key(), version, u.ConfigIndex)
-	if err != nil || small == nil || small.Index > u.Index || small.ConfigIndex != u.ConfigIndex {
+	if err != nil {
 		return nil
 	}
 	c := &stateCopy{calls: h, record: r, term: u.Common.Term}
@@ -100,40 +100,53 @@ func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded) *stateCopy {
 	spec, a := &c.record.Spec, &c.applier
 	c.disk.Init(&h.disk, spec, &c.record)
 	a.Init(&h.appliers, c, spec, &c.disk, h.types[r.Type], nil)
-	a.Begin(config, consensus.SnapshotMeta{Index: small.Index, Term: small.Term})
-	if a.LoadCopy(small, u.Index) != nil || c.needsMember || !a.IsObject() {
+
+	d := typedef.Of(h.types[r.Type])
+	needsOnlyState := d != nil && d.StateQueries()[string(typedef.OperationBytes(q.Encoded))]
+	if needsOnlyState && c.loadCached(config, u) {
+		return c
+	}
+	if !c.loadStored(config, u) || c.leaderHasWork() {
 		return nil
 	}
-	if !cached {
-		c.cache(version)
+	if needsOnlyState {
+		h.cacheState(spec, a)
 	}
 	return c
 }
 
-// openForCopy returns the cached state as a snapshot, or else the member's snapshot, or nil.
-func (h *Calls) openForCopy(
-	k store.Key, v residency.StateVersion, configIndex uint64,
-) (_ *durable.SmallSnapshot, cached bool) {
-	body := h.memory.States.Get(v)
-	if body == nil {
-		return h.disk.OpenSmall(k), false
+func (c *stateCopy) loadCached(config group.Config, u *residency.Unloaded) bool {
+	bare := c.calls.memory.States.Get(residency.StateVersion{Group: c.record.Group, Member: c.record.Member, Index: u.Index})
+	if bare == nil {
+		return false
 	}
-	header := store.Snapshot{Index: v.Index, Term: v.Term, ConfigIndex: configIndex, Size: int64(len(body))}
-	return &durable.SmallSnapshot{Snapshot: header, Body: *bytes.NewBuffer(body)}, true
+	c.applier.Begin(config, consensus.SnapshotMeta{Index: u.Index, Term: u.Common.LastTerm})
+	return c.applier.LoadBare(bare) == nil
 }
 
-var stateBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+func (c *stateCopy) loadStored(config group.Config, u *residency.Unloaded) bool {
+	a, small := &c.applier, c.calls.disk.OpenSmall(c.record.Key())
+	if small == nil || small.Index > u.Index || small.ConfigIndex != u.ConfigIndex {
+		return false
+	}
+	a.Begin(config, consensus.SnapshotMeta{Index: small.Index, Term: small.Term})
+	return a.LoadCopy(small, u.Index) == nil && !c.needsMember && a.IsObject()
+}
 
-// cache keeps the state for the next query.
-func (c *stateCopy) cache(v residency.StateVersion) {
-	memory, b := &c.calls.memory, stateBuffers.Get().(*bytes.Buffer)
-	defer stateBuffers.Put(b)
-	b.Reset()
-	c.applier.TryRead(func(s *rsm.State) {
-		if s.WriteObject(b) == nil {
-			memory.States.Put(v, b.Bytes(), memory.RoomForStates)
-		}
+// cacheState keeps the bare state that an applier has now, for the queries to the member's record.
+func (h *shared) cacheState(spec *Spec, a *applier.Applier) {
+	a.TryRead(func(s *rsm.State) {
+		bare := s.AppendBare(make([]byte, 0, 512), residency.MaxCachedState)
+		version := residency.StateVersion{Group: spec.Group, Member: spec.Member, Index: s.Index}
+		h.memory.States.Put(version, bare, h.memory.RoomForStates)
 	})
+}
+
+// mayAnswerAsRecord reports whether the member is an object whose record could answer queries, if it leads.
+func (m *member) mayAnswerAsRecord() bool {
+	a := &m.applier
+	small := a.IsObject() && a.Snapshots.SnapshotSize() <= maxCopiedState
+	return small && a.RemoveAfter() == 0 && !m.core.UsesLeases()
 }
 
 func (c *stateCopy) builds() builds.Group {

@@ -63,12 +63,42 @@ func TestHazard293_ACachedStateAnswersOnlyUntilTheNextCommand(t *testing.T) {
 			o.withoutLoads(func() {
 				o.wantAnswer(1)
 				_, u := o.host(1).loader.find(g1)
-				version := residency.StateVersion{Group: g1, Index: u.Index, Term: u.Common.LastTerm}
+				version := residency.StateVersion{Group: g1, Member: u.Common.Member, Index: u.Index}
 				if o.host(1).memory.States.Get(version) == nil {
 					t.Errorf("the state at %d is not cached", u.Index)
 				}
 				o.wantAnswer(1)
 			}, 1, 2, 3)
+		}
+	})
+}
+
+// The test changes the cached state, to see which queries get it.
+func TestOnlyQueriesWithoutAMetaGetACachedState(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newCrampedObject(t)
+		o.growTails("step")
+		memory := &o.host(1).memory
+		_, u := o.host(1).loader.find(g1)
+		version := residency.StateVersion{Group: g1, Member: u.Common.Member, Index: u.Index}
+		bare := memory.States.Get(version)
+		if bare == nil {
+			t.Fatal("the leader has not left its state in the cache")
+		}
+		bare[len(bare)-1]++
+		memory.States.Put(version, bare, memory.RoomForStates)
+		for query, want := range map[string]int{"get": o.sum + 1, "getWithMeta": o.sum} {
+			memory.LeftEarly()
+			b, err := o.host(1).Calls.Query(t.Context(), g1, behavingCommand(query).Body)
+			if err != nil || int(b[0]) != want {
+				t.Errorf("%s returns %v, %v, want %d", query, b, err, want)
+			}
+		}
+
+		memory.States.Erase(g1)
+		o.wantAnswer(1)
+		if memory.States.Get(version) == nil {
+			t.Error("a query has not cached the state that it read from the disk")
 		}
 	})
 }

@@ -71,6 +71,7 @@ func newObjectWithTick(t *testing.T, config group.Config, memory int64, tick tim
 		return *n, mail.Do(m, "", group.None{})
 	})
 	group.Query(d, "get", func(n *int, _ group.None) (int, error) { return *n, nil })
+	group.Query0WithMeta(d, "getWithMeta", func(_ group.Meta, n *int) (int, error) { return *n, nil })
 	o.cluster = newCluster(t, 3, d)
 	o.memory, o.tick = memory, tick
 	if memory > 0 || tick > 0 {

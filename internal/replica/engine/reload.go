@@ -337,6 +337,9 @@ func (m *member) reloaded(err error) {
 	if m.applier.AwaitsRestore() { // openRestored could not find the member until now
 		h.appliers.SomeAwaitRestore.Store(true)
 	}
+	if leadsWithWork(u) {
+		m.upkeep.inheritReport(m)
+	}
 	m.begin(false, err)
 	m.loop.watches.giveBack(m)
 	if u.Work != residency.NoWork {
@@ -442,8 +445,7 @@ type MemberCounts struct {
 
 // MemberCounts counts the members of this node.
 func (h *Reports) MemberCounts() MemberCounts {
-	c := MemberCounts{Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
-	c.Bytes = h.memberBytes() + h.memory.States.Bytes()
+	c := MemberCounts{Bytes: h.memberBytes(), Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
 	c.RecordQueries = h.loader.recordQueries.Load()
 	c.CaughtUp, c.LedOn = h.loader.caughtUp.Load(), h.loader.ledOn.Load()
 	c.Tails, _ = h.members.Tails()

@@ -169,6 +169,9 @@ func (l *eventLoop) unloadDespiteTrials(m *member) {
 	}
 	rested, ok := m.core.Rest()
 	var effectsWait time.Duration
+	if ok && m.role == consensus.Leader && h.memory.Churns() && m.mayAnswerAsRecord() {
+		h.cacheState(&m.spec, &m.applier)
+	}
 	if ok {
 		effectsWait, ok = m.applier.StopIdle(residency.LeastAbsence)
 	}
@@ -291,7 +294,7 @@ func (m *member) mayLeaveUntilDue() bool {
 	if m.role == consensus.Leader {
 		groupTime = m.stamp() // what it has counted since the last entry is only in its memory
 	}
-	due := a.NextDue() // 0 if all timers wait for a build
+	due := a.NextDue() // 0 if all timers wait, as for a build or during a rewind
 	return groupTime <= now+int64(liveness.ClockTolerance) && (due == 0 || m.host.members.MayLeaveUntil(due, now))
 }
 

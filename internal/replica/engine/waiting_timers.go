@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
@@ -193,5 +194,12 @@ func (u *upkeep) reportHeld(m *member) {
 	if len(waiting) > 0 || u.reportedHeld {
 		u.reportedHeld = len(waiting) > 0
 		m.host.troubles.Set(&m.spec, trouble.TimersWait, strings.Join(waiting, ", "))
+	}
+}
+
+// inheritReport takes over the report of waiting timers that a leader may have left when it was unloaded.
+func (u *upkeep) inheritReport(m *member) {
+	if u.reportedHeld = m.core != nil && m.core.Role() == consensus.Leader; !u.reportedHeld {
+		m.host.troubles.Set(&m.spec, trouble.TimersWait, "")
 	}
 }

@@ -146,7 +146,7 @@ func (c *commandCall) try(ctx context.Context, o *calloption.Options) decision {
 	}
 	if err != nil {
 		err = c.explainMissing(ctx, o, err)
-		return c.decide(attempts.OfLookup(err, Retriable(err)), withLast(c.name, err, c.last))
+		return c.decide(attempts.OfLookup(err, Retriable(err)), withRefusal(c.name, err, c.last))
 	}
 
 	c.limitWait(route, o)

@@ -97,7 +97,7 @@ func (r *Router) tryQuery(
 			err = r.unlessHalted(between, name, err)
 		}
 		if !Retriable(err) || o.Read == calloption.Local && !passesLocally(err) {
-			return nil, withLast(name, err, last)
+			return nil, withRefusal(name, err, last)
 		}
 		last = err
 		if err := avoid.yield(ctx, rounds-1, false, err); err != nil {

@@ -151,16 +151,21 @@ func Retriable(err error) bool {
 	return retry == errortable.Anywhere || retry == errortable.OnlyByNode
 }
 
-// withLast adds the previous round's error, if the call's deadline has cut a lookup short. Only an overload can be
-// matched, because callers must react to that however the call has ended.
+// withLast adds the text of the previous round's error, if the call's deadline has cut a lookup short.
 func withLast(name string, err, last error) error {
 	if last == nil || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	if errors.Is(last, group.ErrOverloaded) {
+	return fmt.Errorf("%w; last: %v", err, noLeader(name, last))
+}
+
+// withRefusal is withLast for a call that has sent nothing since that round. If it was refused for an overload, the
+// caller can match that.
+func withRefusal(name string, err, last error) error {
+	if errors.Is(last, group.ErrOverloaded) && errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w; last: %w", err, last)
 	}
-	return fmt.Errorf("%w; last: %v", err, noLeader(name, last))
+	return withLast(name, err, last)
 }
 
 // noLeader returns ErrNoLeader if a node answered that the group has no leader, and otherwise err.

@@ -28,21 +28,10 @@ func Fold(id program.Identity, snapshot []byte, index uint64, entries [][]byte) 
 		return nil, err
 	}
 	folded := bytes.NewBuffer(make([]byte, 0, len(snapshot)+256))
-	err = s.WriteObject(folded)
+	s.WriteHead(folded)
+	err = s.WriteBody(folded, int(s.Rules))
 	return folded.Bytes(), err
 }
-
-// WriteObject appends the snapshot of an object whose rows are not on disk. It runs no code of the program, and returns
-// ErrNeedsProgram for a state machine or an object without data, whose snapshot shows a new machine.
-func (s *State) WriteObject(b *bytes.Buffer) error {
-	if !s.hasData() {
-		return ErrNeedsProgram
-	}
-	s.WriteHead(b)
-	return s.WriteBody(b, int(s.Rules))
-}
-
-func (s *State) hasData() bool { return s.IsObject() && len(s.Object.Data()) > 0 }
 
 // Replay makes a zero State the one that Fold encodes. It has no program, so it can only be looked at.
 func (s *State) Replay(id program.Identity, snapshot []byte, index uint64, entries [][]byte) error {
@@ -64,7 +53,7 @@ func (s *State) Replay(id program.Identity, snapshot []byte, index uint64, entri
 			}
 		}
 	}
-	if !s.hasData() {
+	if !s.IsObject() || len(s.Object.Data()) == 0 { // its snapshot shows a new machine
 		return ErrNeedsProgram
 	}
 	return nil

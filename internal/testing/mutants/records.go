@@ -31,10 +31,15 @@ var recordMutants = []Mutant{
 		CaughtBy: simulatedRecords,
 	},
 	{
-		Name: "record-caches-a-state-under-the-next-index", Hazard: 293, File: "internal/replica/engine/read_record.go",
-		Old:      "c.cache(version)",
-		New:      "version.Index++; c.cache(version)",
-		CaughtBy: simulatedRecords,
+		Name: "record-answers-from-an-earlier-cached-state", Hazard: 293, File: "internal/replica/engine/residency/states.go",
+		Level: ByTest, Why: "a leader replaces its cached state whenever it leaves, unless its node has stopped churning",
+		Old: "s != nil && s.version() == v", New: "s != nil",
+		CaughtBy: "./internal/replica/engine/residency -run ^TestHazard293_",
+	},
+	{
+		Name: "record-caches-a-state-without-its-last-change", Hazard: 293, File: "internal/replica/engine/residency/states.go",
+		Old: "copy(s[slotHeader:], state)", New: "copy(s[slotHeader:], state[:len(state)-1]) + 1",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard293_",
 	},
 	{
 		Name: "poll-counts-an-earlier-round", Hazard: 293, File: "consensus/poll.go",

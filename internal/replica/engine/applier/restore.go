@@ -44,6 +44,15 @@ func (a *Applier) LoadCopy(small *durable.SmallSnapshot, last uint64) error {
 	return a.load(OnStuck(nil), func() error { return a.restore(small, false) }, last, false)
 }
 
+// LoadBare is LoadCopy for the queries that a bare state can answer, see rsm.State.AppendBare.
+func (a *Applier) LoadBare(bare []byte) error {
+	return a.load(OnStuck(nil), func() error {
+		a.guard.slot.Set(watchdog.Restore, nil, 0)
+		defer a.publishSettings(&a.state)
+		return a.state.RestoreBare(bare)
+	}, 0, false)
+}
+
 // replay applies the log behind the snapshot again, up to an index that was applied before the member was unloaded.
 func (a *Applier) replay(last uint64) error {
 	for a.state.Index < last {

@@ -61,8 +61,9 @@ type Host struct {
 	RaiseCut func(uint64)
 	// KeepsForLongCut reports whether the node keeps an earlier state of a group, see package longcut.
 	KeepsForLongCut func(ident.GroupID) bool
-	// ForgetKeys drops the changed keys that the node remembers for backups. They include those of deleted rows.
-	ForgetKeys func(ident.GroupID)
+	// Forget drops the cached state, and the changed keys that the node remembers for backups. They include those of
+	// deleted rows.
+	Forget func(ident.GroupID)
 }
 
 // Member is what an Eraser needs from a member in memory.
@@ -96,7 +97,7 @@ func (e *Eraser) onlySnapshot(g ident.GroupID, u *residency.Unloaded) bool {
 func (e *Eraser) SaveFrom(
 	ctx context.Context, g ident.GroupID, index uint64, archive bool, firstCut *uint64,
 ) (saved uint64, err error) {
-	defer e.host.ForgetKeys(g)
+	defer e.host.Forget(g)
 	check := func(applied, sealed uint64, cut *backupcut.Cut) error {
 		switch saved = applied; {
 		case sealed == lifecycle.EndedSeal:

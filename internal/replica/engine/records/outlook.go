@@ -25,7 +25,7 @@ type OutlookKind uint8
 const (
 	Unknown     OutlookKind = iota // the message has no outlook
 	Idle                           // nothing happens before a time
-	Busy                           // effects or messages are pending
+	Busy                           // effects or messages are pending, or timers wait for a build
 	Transacting                    // a transaction is open, and perhaps effects or messages are pending
 	Unusual                        // a record cannot describe the group, so its members must be loaded
 )

@@ -12,15 +12,16 @@ import (
 // MaxCachedState is the size of the largest state that a StateCache keeps.
 const MaxCachedState = 4 << 10
 
-// A StateVersion identifies a committed state of a group. All members have the same state there, at any time, so a
-// cached one never has to be invalidated.
+// A StateVersion identifies a member's state after a committed entry. That state never changes, so a cached one never
+// has to be invalidated.
 type StateVersion struct {
-	Group       ident.GroupID
-	Index, Term uint64
+	Group  ident.GroupID
+	Member ident.MemberID
+	Index  uint64
 }
 
-// A StateCache keeps the encoded states that queries have read from records. A small object needs about a tenth as much
-// memory there as when it is loaded, and the garbage collector has no pointers to follow.
+// A StateCache keeps the encoded states of unloaded leaders for their queries. A small object needs about a twentieth
+// as much memory there as when it is loaded, and the garbage collector has no pointers to follow.
 //
 // New states go to the end of a queue of chunks, and the oldest chunk is dropped first. The zero value is empty.
 type StateCache struct {
@@ -28,7 +29,7 @@ type StateCache struct {
 	full  atomic.Bool
 
 	mu     sync.RWMutex
-	places ident.GroupIndex // the number of a chunk times chunkBytes, plus the offset of a state's body
+	places ident.GroupIndex // the number of a chunk times chunkBytes, plus the offset of a slot, plus 1
 	chunks [][]byte
 	first  uint32 // the number of chunks[0]. Numbers wrap around at mostChunks
 }
@@ -36,59 +37,101 @@ type StateCache struct {
 const (
 	chunkBytes = 16 << 10
 	mostChunks = 1 << 32 / chunkBytes
-	// Each state has a header: group 8 | index 8 | term 8 | length 2
-	stateHeader = 26
 )
+
+// A slot holds one state, and has room for it to grow a little:
+//
+//	size of the slot 2 | length of the state 2 | group 8 | member 8 | index 8 | state
+type slot []byte
+
+const slotHeader, slotUnit = 28, 16
+
+func slotAt(b []byte) slot { return b[:binary.LittleEndian.Uint16(b)] }
+
+func (s slot) version() StateVersion {
+	le := binary.LittleEndian
+	return StateVersion{ident.GroupID(le.Uint64(s[4:])), ident.MemberID(le.Uint64(s[12:])), le.Uint64(s[20:])}
+}
+
+func (s slot) state() []byte { return s[slotHeader:][:binary.LittleEndian.Uint16(s[2:])] }
+
+func (s slot) set(v StateVersion, state []byte) {
+	le := binary.LittleEndian
+	le.PutUint16(s[2:], uint16(copy(s[slotHeader:], state)))
+	le.PutUint64(s[4:], uint64(v.Group))
+	le.PutUint64(s[12:], uint64(v.Member))
+	le.PutUint64(s[20:], v.Index)
+}
+
+// find returns the slot of a group, or nil. The caller holds c.mu.
+func (c *StateCache) find(g ident.GroupID) slot {
+	place := c.places.Get(g)
+	if place == 0 {
+		return nil
+	}
+	return slotAt(c.chunks[(place/chunkBytes-c.first)%mostChunks][place%chunkBytes-1:])
+}
 
 // Get returns a copy of a state, or nil.
 func (c *StateCache) Get(v StateVersion) []byte {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	place := c.places.Get(v.Group)
-	if place == 0 {
-		return nil
+	if s := c.find(v.Group); s != nil && s.version() == v {
+		return bytes.Clone(s.state())
 	}
-	chunk := c.chunks[(place/chunkBytes-c.first)%mostChunks]
-	found, body := readState(chunk[place%chunkBytes-stateHeader:])
-	if found != v {
-		return nil
-	}
-	return bytes.Clone(body)
+	return nil
 }
 
-func readState(b []byte) (StateVersion, []byte) {
-	le := binary.LittleEndian
-	v := StateVersion{Group: ident.GroupID(le.Uint64(b)), Index: le.Uint64(b[8:]), Term: le.Uint64(b[16:])}
-	return v, b[stateHeader:][:le.Uint16(b[24:])]
-}
-
-// Put copies a state into the cache, in place of an earlier one of its group. It ignores a state that is empty or too
-// large. room returns the bytes that the whole cache may use, which may always keep one chunk.
-func (c *StateCache) Put(v StateVersion, body []byte, room func() int64) {
-	if len(body) == 0 || len(body) > MaxCachedState {
+// Put copies a state into the cache, in place of any other of its group. It ignores a state that is empty or too large.
+// room returns the bytes that the whole cache may use, which may always keep one chunk.
+func (c *StateCache) Put(v StateVersion, state []byte, room func() int64) {
+	if len(state) == 0 || len(state) > MaxCachedState {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := len(c.chunks); n == 0 || len(c.chunks[n-1])+stateHeader+len(body) > chunkBytes {
+	s := c.find(v.Group)
+	if len(s) < slotHeader+len(state) {
+		clear(s[min(len(s), slotHeader):]) // Erase could not find it any more
+		s = c.add(v.Group, (slotHeader+len(state))/slotUnit*slotUnit+slotUnit, room)
+	}
+	s.set(v, state)
+}
+
+// add gives a group a new slot. The caller holds c.mu.
+func (c *StateCache) add(g ident.GroupID, size int, room func() int64) slot {
+	if n := len(c.chunks); n == 0 || len(c.chunks[n-1])+size > chunkBytes {
 		others := min(room()/chunkBytes, mostChunks) - 1
 		c.full.Store(int64(n) > others)
 		c.keep(others)
 		c.chunks = append(c.chunks, make([]byte, 0, chunkBytes))
 		c.bytes.Add(chunkBytes)
 	}
-	last, le := len(c.chunks)-1, binary.LittleEndian
-	b := le.AppendUint64(c.chunks[last], uint64(v.Group))
-	b = le.AppendUint16(le.AppendUint64(le.AppendUint64(b, v.Index), v.Term), uint16(len(body)))
-	c.places.Set(v.Group, (c.first+uint32(last))*chunkBytes+uint32(len(b)))
-	c.chunks[last] = append(b, body...)
+	last := len(c.chunks) - 1
+	offset := len(c.chunks[last])
+	c.chunks[last] = c.chunks[last][:offset+size]
+	c.places.Set(g, (c.first+uint32(last))*chunkBytes+uint32(offset)+1)
+	s := c.chunks[last][offset:]
+	binary.LittleEndian.PutUint16(s, uint16(size))
+	return s
 }
 
 // Shrink drops the oldest states until the cache needs at most so many bytes, or has one chunk.
 func (c *StateCache) Shrink(room int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.full.Store(false)
 	c.keep(max(room/chunkBytes, 1))
+}
+
+// Erase overwrites the state of a group.
+func (c *StateCache) Erase(g ident.GroupID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.find(g); s != nil {
+		clear(s[slotHeader:])
+		c.places.Set(g, 0)
+	}
 }
 
 // Clear drops all states.
@@ -105,11 +148,11 @@ func (c *StateCache) keep(chunks int64) {
 	for int64(len(c.chunks)) > max(chunks, 0) {
 		oldest := c.chunks[0]
 		for offset := 0; offset < len(oldest); {
-			v, body := readState(oldest[offset:])
-			if offset += stateHeader; c.places.Get(v.Group) == c.first*chunkBytes+uint32(offset) {
-				c.places.Set(v.Group, 0)
+			s := slotAt(oldest[offset:])
+			if g := s.version().Group; c.places.Get(g) == c.first*chunkBytes+uint32(offset)+1 {
+				c.places.Set(g, 0)
 			}
-			offset += len(body)
+			offset += len(s)
 		}
 		c.chunks[0] = nil
 		c.chunks, c.first = c.chunks[1:], (c.first+1)%mostChunks
@@ -120,5 +163,5 @@ func (c *StateCache) keep(chunks int64) {
 // Bytes returns the memory of the states.
 func (c *StateCache) Bytes() int64 { return c.bytes.Load() }
 
-// IsFull reports whether new states displace older ones.
+// IsFull reports whether new states have displaced older ones since the last Shrink.
 func (c *StateCache) IsFull() bool { return c.full.Load() }

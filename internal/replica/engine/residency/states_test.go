@@ -9,7 +9,7 @@ import (
 )
 
 // The numbers of the chunks wrap around during this test.
-func TestAStateCacheReturnsOnlyTheVersionThatWasPut(t *testing.T) {
+func TestHazard293_AStateCacheReturnsOnlyTheVersionThatWasPut(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	c := StateCache{first: mostChunks - 20}
 	type state struct {
@@ -30,7 +30,7 @@ func TestAStateCacheReturnsOnlyTheVersionThatWasPut(t *testing.T) {
 			}
 			clear(got) // the caller owns it
 		}
-		for _, other := range []StateVersion{{g, step + 1, was.version.Term}, {g, was.version.Index, step + 1}} {
+		for _, other := range []StateVersion{{g, was.version.Member, step + 1}, {g, was.version.Member + 1, was.version.Index}} {
 			if c.Get(other) != nil {
 				t.Fatalf("step %d: %+v is taken for %+v", step, was.version, other)
 			}
@@ -38,7 +38,7 @@ func TestAStateCacheReturnsOnlyTheVersionThatWasPut(t *testing.T) {
 		if step%2 == 0 {
 			continue
 		}
-		next := state{StateVersion{g, step, step / 3}, bytes.Repeat([]byte{byte(step)}, 1+random.IntN(1000))}
+		next := state{StateVersion{g, ident.MemberID(step / 5000), step}, bytes.Repeat([]byte{byte(step)}, 1+random.IntN(1000))}
 		c.Put(next.version, next.body, func() int64 { return room })
 		if newest[g] = next; !bytes.Equal(c.Get(next.version), next.body) || c.Bytes() > max(room, chunkBytes) {
 			t.Fatalf("step %d: the new state is lost, or %d bytes exceed %d", step, c.Bytes(), room)
@@ -52,7 +52,7 @@ func TestAStateCacheReturnsOnlyTheVersionThatWasPut(t *testing.T) {
 func TestAStateCacheIgnoresStatesOfOtherSizes(t *testing.T) {
 	for size, kept := range map[int]bool{0: false, 1: true, MaxCachedState: true, MaxCachedState + 1: false} {
 		var c StateCache
-		v := StateVersion{Group: 1, Index: 2, Term: 1}
+		v := StateVersion{Group: 1, Index: 2}
 		if c.Put(v, make([]byte, size), func() int64 { return 0 }); (c.Get(v) != nil) != kept {
 			t.Errorf("a state of %d bytes is kept: %t", size, !kept)
 		}
@@ -84,8 +84,11 @@ func TestCachedStatesGiveWayToMembersAndRows(t *testing.T) {
 			t.Errorf("%+v: the cache has %d bytes", step, b.States.Bytes())
 		}
 	}
+	if b.States.IsFull() {
+		t.Error("a cache that gets no new states goes on displacing members")
+	}
 	now = b.churning.Load()
-	if b.TrimStates(0); b.States.Bytes() != 0 || b.States.IsFull() {
+	if b.TrimStates(0); b.States.Bytes() != 0 {
 		t.Errorf("a node that no longer churns keeps %d bytes", b.States.Bytes())
 	}
 }

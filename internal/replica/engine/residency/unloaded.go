@@ -46,7 +46,7 @@ type Work uint8
 
 const (
 	NoWork         Work = iota
-	HasEffects          // effects or messages are pending: the record is due, but waits while its leader runs
+	HasEffects          // see records.Busy: the record is due, but waits while its leader runs
 	HasTransaction      // likewise, and a transaction is open
 	WorkUnknown         // the leader has not yet said what follows from the last entries
 )
