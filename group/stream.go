@@ -140,7 +140,8 @@ func (s *stream) addQueries(d *definition, items any, read func(meta Meta, state
 		return (*Position)(&p), err
 	}
 	s.read = d.addOperation(s.table.Name+readSuffix, true, operationFunc{(*readItems)(nil), items, false, true, read})
-	s.last = d.addOperation(s.table.Name+lastSuffix, true, operationFunc{(*None)(nil), (*Position)(nil), false, true, last})
+	s.last = d.addOperation(s.table.Name+lastSuffix, true,
+		operationFunc{(*None)(nil), (*Position)(nil), false, true, last})
 }
 
 // KeepFor trims the items that are older than d, about a second later, unless a consumer has not taken them. An object that has such items counts

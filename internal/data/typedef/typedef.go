@@ -58,7 +58,8 @@ type Definition interface {
 	NeedsCreation() bool
 	// MayCreate is false for an operation that fails unless its object has been created.
 	MayCreate(operation string) bool
-	// StateQueries returns the names of the queries that get no Meta, and so see only the state. Nobody may change the map.
+	// StateQueries returns the names of the queries that get no Meta, and so see only the state.
+	// Nobody may change the map.
 	StateQueries() map[string]bool
 	// Lease returns the LeaseDrift of new groups, 0 if the type leaves that to the node's defaults.
 	Lease() time.Duration

@@ -81,7 +81,8 @@ func (l *eventLoop) makeRoomForStates() {
 		if m == nil || m.pace() != liveness.Asleep || !m.mayAnswerAsRecord() || !l.mayUnload() {
 			return
 		}
-		if l.unload(m); m.pace() == liveness.Asleep {
+		l.unload(m)
+		if m.pace() == liveness.Asleep {
 			return // it is still needed
 		}
 	}

@@ -116,7 +116,8 @@ func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded, q typedef.Quer
 }
 
 func (c *stateCopy) loadCached(config group.Config, u *residency.Unloaded) bool {
-	bare := c.calls.memory.States.Get(residency.StateVersion{Group: c.record.Group, Member: c.record.Member, Index: u.Index})
+	version := residency.StateVersion{Group: c.record.Group, Member: c.record.Member, Index: u.Index}
+	bare := c.calls.memory.States.Get(version)
 	if bare == nil {
 		return false
 	}

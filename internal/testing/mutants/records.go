@@ -37,7 +37,7 @@ var recordMutants = []Mutant{
 		CaughtBy: "./internal/replica/engine/residency -run ^TestHazard293_",
 	},
 	{
-		Name: "record-caches-a-state-without-its-last-change", Hazard: 293, File: "internal/replica/engine/residency/states.go",
+		Name: "record-caches-a-state-without-its-end", Hazard: 293, File: "internal/replica/engine/residency/states.go",
 		Old: "copy(s[slotHeader:], state)", New: "copy(s[slotHeader:], state[:len(state)-1]) + 1",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard293_",
 	},

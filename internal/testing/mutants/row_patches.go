@@ -26,5 +26,5 @@ var rowPatchMutants = []Mutant{
 	inRowPatches("base-has-two-versions-of-the-rows", "internal/replica/engine/large_state.go",
 		"err == nil && large.State != nil", "err == nil && large.State != nil && false", "./fleet"),
 	inRowPatches("erase-keeps-changed-keys", "internal/replica/engine/erasure/eraser.go",
-		"defer e.host.ForgetKeys(g)", "_ = e", "./fleet"),
+		"defer e.host.Forget(g)", "_ = e", "./fleet"),
 }

@@ -107,7 +107,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "call-elects-no-leader-for-a-sleeping-group", Hazard: 89, File: "internal/replica/engine/propose.go",
-		Old: "case info.Asleep && info.Leader == 0:", New: "case false:",
+		Old: "case info.Asleep && info.Leader == 0 && h.directory.MayElect(g):", New: "case false:",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard89_",
 	},
 	{

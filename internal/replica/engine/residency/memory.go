@@ -181,7 +181,8 @@ func (b *Memory) Freed() { b.freed.Store(true) }
 // as much free memory as is in use, for a program that soon needs it again. It costs a garbage collection.
 func (b *Memory) ReturnMemory() {
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	if metrics.Read(heap); !b.freed.Swap(false) || b.peak.Load()-b.Used()-b.States.Bytes() < int64(heap[0].Value.Uint64()/4) {
+	metrics.Read(heap)
+	if !b.freed.Swap(false) || b.peak.Load()-b.Used()-b.States.Bytes() < int64(heap[0].Value.Uint64()/4) {
 		return
 	}
 	b.peak.Store(0)

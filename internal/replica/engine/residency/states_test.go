@@ -30,7 +30,8 @@ func TestHazard293_AStateCacheReturnsOnlyTheVersionThatWasPut(t *testing.T) {
 			}
 			clear(got) // the caller owns it
 		}
-		for _, other := range []StateVersion{{g, was.version.Member, step + 1}, {g, was.version.Member + 1, was.version.Index}} {
+		member, index := was.version.Member, was.version.Index
+		for _, other := range []StateVersion{{g, member, step + 1}, {g, member + 1, index}} {
 			if c.Get(other) != nil {
 				t.Fatalf("step %d: %+v is taken for %+v", step, was.version, other)
 			}
@@ -38,7 +39,8 @@ func TestHazard293_AStateCacheReturnsOnlyTheVersionThatWasPut(t *testing.T) {
 		if step%2 == 0 {
 			continue
 		}
-		next := state{StateVersion{g, ident.MemberID(step / 5000), step}, bytes.Repeat([]byte{byte(step)}, 1+random.IntN(1000))}
+		body := bytes.Repeat([]byte{byte(step)}, 1+random.IntN(1000))
+		next := state{StateVersion{g, ident.MemberID(step / 5000), step}, body}
 		c.Put(next.version, next.body, func() int64 { return room })
 		if newest[g] = next; !bytes.Equal(c.Get(next.version), next.body) || c.Bytes() > max(room, chunkBytes) {
 			t.Fatalf("step %d: the new state is lost, or %d bytes exceed %d", step, c.Bytes(), room)
@@ -53,7 +55,8 @@ func TestAStateCacheIgnoresStatesOfOtherSizes(t *testing.T) {
 	for size, kept := range map[int]bool{0: false, 1: true, MaxCachedState: true, MaxCachedState + 1: false} {
 		var c StateCache
 		v := StateVersion{Group: 1, Index: 2}
-		if c.Put(v, make([]byte, size), func() int64 { return 0 }); (c.Get(v) != nil) != kept {
+		c.Put(v, make([]byte, size), func() int64 { return 0 })
+		if (c.Get(v) != nil) != kept {
 			t.Errorf("a state of %d bytes is kept: %t", size, !kept)
 		}
 	}
@@ -80,7 +83,8 @@ func TestCachedStatesGiveWayToMembersAndRows(t *testing.T) {
 		{2 * limit, 0, chunkBytes},
 	} {
 		used = step.members
-		if b.TrimStates(step.rows); b.States.Bytes() != step.want {
+		b.TrimStates(step.rows)
+		if b.States.Bytes() != step.want {
 			t.Errorf("%+v: the cache has %d bytes", step, b.States.Bytes())
 		}
 	}
@@ -88,7 +92,8 @@ func TestCachedStatesGiveWayToMembersAndRows(t *testing.T) {
 		t.Error("a cache that gets no new states goes on displacing members")
 	}
 	now = b.churning.Load()
-	if b.TrimStates(0); b.States.Bytes() != 0 {
+	b.TrimStates(0)
+	if b.States.Bytes() != 0 {
 		t.Errorf("a node that no longer churns keeps %d bytes", b.States.Bytes())
 	}
 }
