@@ -24,8 +24,8 @@ import (
 // A poll confirms that it leads, and the caller's goroutine answers from a copy of the state, which it then drops. If
 // anything is unusual, the query loads the member after all.
 //
-// Most of that time goes into the snapshot and the tail. So the node caches the bare states of such leaders, which is
-// all that a query without a Meta can see.
+// Reading the snapshot and the tail is the largest part of such a query. So the node caches the bare states of these
+// leaders, which is all that a query without a Meta can see.
 
 // maxCopiedState is the largest snapshot that is copied for a query. With a larger one, a load costs little more, and a
 // member remembers its checks of the tables.
@@ -102,7 +102,8 @@ func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded, q typedef.Quer
 	a.Init(&h.appliers, c, spec, &c.disk, h.types[r.Type], nil)
 
 	d := typedef.Of(h.types[r.Type])
-	needsOnlyState := d != nil && d.StateQueries()[string(typedef.OperationBytes(q.Encoded))]
+	isPlain := d != nil && q.Kind == typedef.PlainQuery
+	needsOnlyState := isPlain && d.StateQueries()[string(typedef.OperationBytes(q.Encoded))]
 	if needsOnlyState && c.loadCached(config, u) {
 		return c
 	}
@@ -110,7 +111,7 @@ func (h *Calls) copyState(g ident.GroupID, u *residency.Unloaded, q typedef.Quer
 		return nil
 	}
 	if needsOnlyState {
-		h.cacheState(spec, a)
+		h.cacheState(a, c.builds())
 	}
 	return c
 }
@@ -134,11 +135,18 @@ func (c *stateCopy) loadStored(config group.Config, u *residency.Unloaded) bool 
 	return a.LoadCopy(small, u.Index) == nil && !c.needsMember && a.IsObject()
 }
 
-// cacheState keeps the bare state that an applier has now, for the queries to the member's record.
-func (h *shared) cacheState(spec *Spec, a *applier.Applier) {
+// cacheState keeps the bare state that an applier has now, for the queries to the member's record. They skip the checks
+// that need a whole state, so it is kept only if these pass, and will pass until the builds change again.
+func (h *shared) cacheState(a *applier.Applier, g builds.Group) {
+	if a.AwaitsRestore() || a.DeclaresTables() && g.Nodes.Mixed() != nil {
+		return
+	}
 	a.TryRead(func(s *rsm.State) {
+		if s.Object.RowsOnDisk() != nil || s.TablesBehind(copyMembers{g}) {
+			return
+		}
 		bare := s.AppendBare(make([]byte, 0, 512), residency.MaxCachedState)
-		version := residency.StateVersion{Group: spec.Group, Member: spec.Member, Index: s.Index}
+		version := residency.StateVersion{Group: g.Spec.Group, Member: g.Spec.Member, Index: s.Index}
 		h.memory.States.Put(version, bare, h.memory.RoomForStates)
 	})
 }

@@ -24,6 +24,12 @@ func (o *sleepyObject) wantAnswer(id ident.NodeID) {
 	}
 }
 
+// stateVersion returns that of the record on the first node.
+func (o *sleepyObject) stateVersion() residency.StateVersion {
+	_, u := o.host(1).loader.find(g1)
+	return residency.StateVersion{Group: g1, Member: u.Common.Member, Index: u.Index}
+}
+
 func TestARecordAnswersQueriesWhileItsNodeChurns(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		o := newCrampedObject(t)
@@ -58,17 +64,18 @@ func TestARecordAnswersQueriesWhileItsNodeChurns(t *testing.T) {
 func TestHazard293_ACachedStateAnswersOnlyUntilTheNextCommand(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		o := newCrampedObject(t)
+		memory := &o.host(1).memory
 		for range 3 {
 			o.growTails("step")
-			o.withoutLoads(func() {
-				o.wantAnswer(1)
-				_, u := o.host(1).loader.find(g1)
-				version := residency.StateVersion{Group: g1, Member: u.Common.Member, Index: u.Index}
-				if o.host(1).memory.States.Get(version) == nil {
-					t.Errorf("the state at %d is not cached", u.Index)
-				}
-				o.wantAnswer(1)
-			}, 1, 2, 3)
+			o.withoutLoads(func() { o.wantAnswer(1) }, 1, 2, 3)
+			version := o.stateVersion()
+			earlier := memory.States.Get(version)
+			if earlier == nil {
+				t.Fatalf("the state at %d is not cached", version.Index)
+			}
+			o.growTails("step")
+			memory.States.Put(version, earlier, memory.RoomForStates) // as by a query that was overtaken
+			o.withoutLoads(func() { o.wantAnswer(1) }, 1, 2, 3)
 		}
 	})
 }
@@ -79,8 +86,7 @@ func TestOnlyQueriesWithoutAMetaGetACachedState(t *testing.T) {
 		o := newCrampedObject(t)
 		o.growTails("step")
 		memory := &o.host(1).memory
-		_, u := o.host(1).loader.find(g1)
-		version := residency.StateVersion{Group: g1, Member: u.Common.Member, Index: u.Index}
+		version := o.stateVersion()
 		bare := memory.States.Get(version)
 		if bare == nil {
 			t.Fatal("the leader has not left its state in the cache")

@@ -178,6 +178,9 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 		}
 	}
 	m.disk.ForgetTail()
+	if leadsWithWork(u) {
+		m.upkeep.inheritReport(m, err == nil && m.core.Role() == consensus.Leader)
+	}
 	if err != nil && (info.Role == consensus.Leader || info.Leader == 0) {
 		config := m.disk.SavedConfig()
 		m.expectSuccessor(info.Term, config.All())
@@ -336,9 +339,6 @@ func (m *member) reloaded(err error) {
 	m.log.marked = u.Work == residency.NoWork && h.Health.behind.Of(g) == nil
 	if m.applier.AwaitsRestore() { // openRestored could not find the member until now
 		h.appliers.SomeAwaitRestore.Store(true)
-	}
-	if leadsWithWork(u) {
-		m.upkeep.inheritReport(m)
 	}
 	m.begin(false, err)
 	m.loop.watches.giveBack(m)

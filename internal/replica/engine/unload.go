@@ -170,7 +170,7 @@ func (l *eventLoop) unloadDespiteTrials(m *member) {
 	rested, ok := m.core.Rest()
 	var effectsWait time.Duration
 	if ok && m.role == consensus.Leader && h.memory.Churns() && m.mayAnswerAsRecord() {
-		h.cacheState(&m.spec, &m.applier)
+		h.cacheState(&m.applier, m.builds())
 	}
 	if ok {
 		effectsWait, ok = m.applier.StopIdle(residency.LeastAbsence)
@@ -200,7 +200,7 @@ func (m *member) tail() uint8 {
 
 // keepsTail reports whether the member leaves without a snapshot, although it has new entries.
 func (m *member) keepsTail() bool {
-	longest, wanted := uint8(residency.MaxTail/2), m.stay.early.Load() || m.isSpare()
+	longest, wanted := uint8(residency.MaxTail/2), m.stay.early.Load() || m.isSpare() || m.host.memory.States.IsFull()
 	if m.leadsWithoutSome() { // otherwise the returning node would need a snapshot
 		longest, wanted = residency.MaxTail, true
 	} else if m.role == consensus.Leader { // among many, the sweep writes the snapshots at a fraction of the cost

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
@@ -198,8 +197,9 @@ func (u *upkeep) reportHeld(m *member) {
 }
 
 // inheritReport takes over the report of waiting timers that a leader may have left when it was unloaded.
-func (u *upkeep) inheritReport(m *member) {
-	if u.reportedHeld = m.core != nil && m.core.Role() == consensus.Leader; !u.reportedHeld {
+func (u *upkeep) inheritReport(m *member, leadsOn bool) {
+	u.reportedHeld = leadsOn
+	if !leadsOn {
 		m.host.troubles.Set(&m.spec, trouble.TimersWait, "")
 	}
 }

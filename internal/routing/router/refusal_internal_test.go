@@ -8,7 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 )
 
-// ErrOverloaded promises that nothing was proposed, so it must not survive a later attempt.
+// An administrative change that ends with ErrOverloaded counts as not done, so that must not survive a later attempt.
 func TestAnOverloadMatchesOnlyIfNothingWasSentSince(t *testing.T) {
 	late := context.DeadlineExceeded
 	if err := withRefusal("a", late, group.ErrOverloaded); !errors.Is(err, group.ErrOverloaded) || !errors.Is(err, late) {

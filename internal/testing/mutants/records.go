@@ -34,7 +34,7 @@ var recordMutants = []Mutant{
 		Name: "record-answers-from-an-earlier-cached-state", Hazard: 293, File: "internal/replica/engine/residency/states.go",
 		Level: ByTest, Why: "a leader replaces its cached state whenever it leaves, unless its node has stopped churning",
 		Old: "s != nil && s.version() == v", New: "s != nil",
-		CaughtBy: "./internal/replica/engine/residency -run ^TestHazard293_",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard293_",
 	},
 	{
 		Name: "record-caches-a-state-without-its-end", Hazard: 293, File: "internal/replica/engine/residency/states.go",

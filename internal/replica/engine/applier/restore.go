@@ -48,8 +48,9 @@ func (a *Applier) LoadCopy(small *durable.SmallSnapshot, last uint64) error {
 func (a *Applier) LoadBare(bare []byte) error {
 	return a.load(OnStuck(nil), func() error {
 		a.guard.slot.Set(watchdog.Restore, nil, 0)
-		defer a.publishSettings(&a.state)
-		return a.state.RestoreBare(bare)
+		a.state.RestoreBare(bare)
+		a.publishSettings(&a.state)
+		return nil
 	}, 0, false)
 }
 

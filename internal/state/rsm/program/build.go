@@ -17,6 +17,7 @@ type Build struct {
 	withheld    error // see Withhold
 	unencoded   error // see CannotEncode
 	translates  bool  // see MayTranslate
+	direct      bool  // the typed machine has no wrapper
 }
 
 // KnownBehavior returns the newest version of the type's behavior in this build.
@@ -43,9 +44,13 @@ func (b *Build) Adopt(m group.Machine) *Instance {
 	if in.Typed != nil {
 		b.definition, b.translates = in.Typed.Definition(), mayTranslate(m)
 	}
+	_, b.direct = m.(typedef.Machine)
 	b.removeAfter = RemoveAfter(m)
 	return in
 }
+
+// HasStateQueries reports whether some queries are known to see only the state. A wrapper could turn them into others.
+func (b *Build) HasStateQueries() bool { return b.direct && len(b.definition.StateQueries()) > 0 }
 
 // Withhold makes Evaluate refuse all commands with an error that matches group.ErrStateMismatch, or ends that with nil. It is not replicated.
 func (b *Build) Withhold(refusal error) { b.withheld = refusal }
