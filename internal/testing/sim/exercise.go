@@ -237,9 +237,19 @@ func (g *groupModel) tryWake() {
 	if before.Role != consensus.Leader || w.failure != nil {
 		return // it had no quorum without the other
 	}
-	n.host.Calls.Grant(g.id, func(engine.ReadGrant, error) {})
-	n.busy()
+	// The node refuses calls until it hears a quorum again, and the router then repeats them. So it gets one call as
+	// soon as it may elect, which is at once unless it needs the muted node for that.
+	called := false
+	callOnce := func() {
+		if !called && n.host.Directory.MayElect(g.id) {
+			called = true
+			n.host.Calls.Grant(g.id, func(engine.ReadGrant, error) {})
+			n.busy()
+		}
+	}
+	callOnce()
 	knows := w.runUntil(w.now+int64(time.Second+4*w.plan.longestTimeout()), func() bool {
+		callOnce()
 		known = known && !slices.ContainsFunc(g.replicas, forgets)
 		info, _ := n.host.Directory.Info(g.id)
 		return info.Leader != 0
