@@ -188,7 +188,7 @@ func TestSchemata(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "no bug is named nothing") {
 		t.Errorf("an unknown name: %s, error %v", out, err)
 	}
-	if entries, err := os.ReadDir(root); err != nil || len(entries) != 3 {
+	if entries, err := os.ReadDir(root); err != nil || len(entries) != 4 {
 		t.Errorf("the tree is not as it was: %v, error %v", entries, err)
 	}
 }
