@@ -39,7 +39,7 @@ var recordMutants = []Mutant{
 	{
 		Name: "record-caches-a-state-without-its-end", Hazard: 293, File: "internal/replica/engine/residency/states.go",
 		Old: "copy(s[slotHeader:], state)", New: "copy(s[slotHeader:], state[:len(state)-1]) + 1",
-		CaughtBy: "./internal/replica/engine -run ^TestHazard293_",
+		CaughtBy: simulatedRecords,
 	},
 	{
 		Name: "poll-counts-an-earlier-round", Hazard: 293, File: "consensus/poll.go",
