@@ -62,25 +62,33 @@ func TestSixNodesInThreeZonesKeepMembersApart(t *testing.T) {
 	ctx := within(t, time.Minute)
 	f := New(t, localfleet.Config{Nodes: 6, Zones: 3})
 	must(t, f.AddGroups(ctx, "g", 24, 3))
-	await(t, ctx, f, "all groups at rest, and 12 members on each node or nearly", Quiet, Members(72), func(s view.Status) error {
+	// The planner may still even out the nodes, and a group has a fourth member while it moves. It never lacks a zone.
+	apart := func(view.Status) error {
+		for _, name := range f.Groups() {
+			g, err := httpapi.Ask(ctx, f.Nodes()[0].Client(), api.GroupStatus, api.About{Group: name})
+			must(t, err)
+			zones := make(map[string]bool)
+			for _, m := range g.Members {
+				zones[m.Zone] = true
+			}
+			if len(zones) != 3 {
+				t.Fatalf("group %s has %d members in %d zones", name, len(g.Members), len(zones))
+			}
+			if len(g.Members) != 3 {
+				return fmt.Errorf("group %s has %d members", name, len(g.Members))
+			}
+		}
+		return nil
+	}
+	even := func(s view.Status) error {
 		for _, n := range s.Nodes {
 			if n.Members < 9 || n.Members > 15 {
 				return fmt.Errorf("node %s has %d members of 72 on 6 nodes", n.Name, n.Members)
 			}
 		}
 		return nil
-	})
-	for _, name := range f.Groups() {
-		g, err := httpapi.Ask(ctx, f.Nodes()[0].Client(), api.GroupStatus, api.About{Group: name})
-		must(t, err)
-		zones := make(map[string]bool)
-		for _, m := range g.Members {
-			zones[m.Zone] = true
-		}
-		if len(g.Members) != 3 || len(zones) != 3 {
-			t.Errorf("group %s has %d members in %d zones", name, len(g.Members), len(zones))
-		}
 	}
+	await(t, ctx, f, "three members in each group, and about 12 on each node", Quiet, Members(72), even, apart)
 }
 
 func TestTheCatalogsLeaderIsKilled(t *testing.T) {
