@@ -1,5 +1,11 @@
 package ident
 
+import (
+	"iter"
+	"maps"
+	"slices"
+)
+
 // GroupIndex has a number for each of very many groups, 0 for all others. GroupIDs are given one after the other, so it keeps them in pages, whose list fits
 // into the processor's cache. It needs 5 bytes for each GroupID between its groups, and at most 300 for a group. The zero value is empty.
 type GroupIndex struct {
@@ -30,5 +36,18 @@ func (x *GroupIndex) Set(g GroupID, number uint32) {
 	}
 	if page[g%idsInPage] = number; number == 0 && *page == (indexPage{}) {
 		delete(x.pages, g/idsInPage)
+	}
+}
+
+// All yields the groups that have a number, in ascending order. The index must not change meanwhile.
+func (x *GroupIndex) All() iter.Seq2[GroupID, uint32] {
+	return func(yield func(GroupID, uint32) bool) {
+		for _, page := range slices.Sorted(maps.Keys(x.pages)) {
+			for i, number := range x.pages[page] {
+				if number != 0 && !yield(page*idsInPage+GroupID(i), number) {
+					return
+				}
+			}
+		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // The keeper is the goroutine that manages segments: it prepares spare segments, copies live
-// records out of old segments, and recycles old segments.
+// records out of old segments, and recycles old segments. It also saves the index.
 
 // retryFull is how often a full disk is checked for space.
 const retryFull = 500 * time.Millisecond
@@ -79,9 +79,12 @@ func (l *Log) keepStep() {
 		l.retryAt = now + retryFull
 	}
 	l.measure()
+	l.keepIndex()
 	l.keeperDue = l.retryAt
-	if pause := l.retirementDue(); pause != 0 && (l.keeperDue == 0 || pause < l.keeperDue) {
-		l.keeperDue = pause
+	for _, due := range [...]time.Duration{l.retirementDue(), l.indexSaveDue()} {
+		if due != 0 && (l.keeperDue == 0 || due < l.keeperDue) {
+			l.keeperDue = due
+		}
 	}
 }
 

@@ -40,6 +40,10 @@ type Options struct {
 	// segments stay in the folder, under names that end with ".damaged", unless the new log needs their space. OnDamage is called with the
 	// damage before anything is changed, and its error ends Open.
 	OnDamage func(cause error) error
+	// IndexEvery is the number of records after which the index is saved again. By default that depends on the number
+	// of members, and a log with few of them saves none.
+	IndexEvery int
+
 	// Manual, if set, replaces the goroutines by calls of Turn.
 	Manual *Manual
 
@@ -129,6 +133,15 @@ type Log struct {
 	retiring   *retirement   // the oldest segment while it is copied forward
 	retryAt    time.Duration // when to look for space again, 0 never
 	keeperDue  time.Duration // when to run again without being woken, 0 never
+
+	index indexKeeping // used only by the keeper
+
+	// applied says how much of the log the index has. The writer holds the lock while it applies a round.
+	applied struct {
+		sync.Mutex
+		cut     cut
+		records uint64 // counted from the saved index that Open has found
+	}
 
 	spoiled atomic.Uint64 // the newest segment in which Verify has found damage; it is freed with all older ones
 
@@ -384,6 +397,7 @@ func (l *Log) Close() error {
 		<-l.keeperDone
 	}
 	l.recordMarks()
+	l.abandonIndexSave()
 	l.closeFiles()
 	return l.Err()
 }

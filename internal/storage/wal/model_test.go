@@ -303,6 +303,7 @@ func TestCrashAtEveryBoundaryKeepsWhatWasReported(t *testing.T) {
 			options: Options{FS: fs, SegmentBytes: small, spareSegments: rapid.IntRange(1, 2).Draw(t, "spares")},
 			states:  []naive{{}},
 		}
+		c.options.IndexEvery = rapid.SampledFrom([]int{0, 1, 20}).Draw(t, "indexEvery")
 		if rapid.Bool().Draw(t, "byHand") {
 			c.byHand()
 		}

@@ -72,21 +72,28 @@ func (p *packedLogs) all() iter.Seq[packedLog] {
 	}
 }
 
-// reserve makes room for about so many short indexes in an empty packedLogs.
-func (p *packedLogs) reserve(count int) {
-	const usualBytes = 56
-	p.buffer = make([]byte, 0, count*usualBytes)
-}
+// reserve makes room in an empty packedLogs for so many bytes of a saved index, and for some changes.
+func (p *packedLogs) reserve(bytes int) { p.buffer = make([]byte, 0, bytes*3/2) }
 
 // put adds the index of a member that has none here.
-func (p *packedLogs) put(ml *memberLog) {
+func (p *packedLogs) put(ml *memberLog) { p.store(ml.member, ml.pack(p.begin(ml))) }
+
+// putPacked is put with the result of ml.pack.
+func (p *packedLogs) putPacked(ml *memberLog, index []byte) {
+	p.store(ml.member, append(p.begin(ml), index...))
+}
+
+func (p *packedLogs) begin(ml *memberLog) packedLog {
 	l := binary.LittleEndian.AppendUint32(append(p.scratch[:0], 0, 0), ml.oldestSegment())
-	l = ml.pack(appendUvarints(l, ml.member.Group, ml.member.ID))
+	return appendUvarints(l, ml.member.Group, ml.member.ID)
+}
+
+func (p *packedLogs) store(m Member, l packedLog) {
 	binary.LittleEndian.PutUint16(l, uint16(len(l)))
 	if p.scratch = l; len(p.buffer)+len(l) > cap(p.buffer) {
 		p.compact(len(l))
 	}
-	p.add(ml.member, l)
+	p.add(m, l)
 }
 
 func (p *packedLogs) add(m Member, l packedLog) {
@@ -162,9 +169,9 @@ func appendUvarints(b []byte, values ...uint64) []byte {
 	return b
 }
 
-// unpack is the inverse of pack. segments has consecutive numbers.
-func (ml *memberLog) unpack(b []byte, segments []*segment) {
-	c := cursor{b: b}
+// unpack is the inverse of pack. segments has consecutive numbers. Only the bytes of a file can make it fail.
+func (ml *memberLog) unpack(b []byte, segments []*segment) (ok bool) {
+	c := cursor{b: b, ok: true}
 	flags := byte(c.uvarint())
 	ml.state = c.state(flags)
 	if flags&flagMark != 0 {
@@ -176,11 +183,15 @@ func (ml *memberLog) unpack(b []byte, segments []*segment) {
 	ml.last, ml.extents = ml.base, ml.extents[:0]
 	for number := int64(ml.baseSegment); len(c.b) > 0; {
 		step, n := binary.Varint(c.b)
-		number, c.b = number+step, c.b[n:]
+		if number += step; n <= 0 || uint64(number)-segments[0].number >= uint64(len(segments)) {
+			return false
+		}
+		c.b = c.b[n:]
 		e := extent{first: ml.last + 1, segment: segments[uint64(number)-segments[0].number]}
 		e.count, e.off = uint32(c.uvarint()), 8*uint32(c.uvarint())
 		e.size, e.own = 8*uint32(c.uvarint()), 8*uint32(c.uvarint())
 		ml.extents, ml.last = append(ml.extents, e), ml.last+uint64(e.count)
 	}
 	ml.resumeWriting()
+	return c.ok
 }

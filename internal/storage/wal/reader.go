@@ -34,7 +34,7 @@ func NewReader(dir string, checkpoint []byte) (*Reader, error) {
 	if err != nil {
 		return nil, errors.Join(err, reader.Close())
 	}
-	reader.log.members.endRecovery(&r.found, r.segments)
+	reader.log.members.endRecovery(r.segments)
 	return reader, nil
 }
 

@@ -173,6 +173,16 @@ type cursor struct {
 	ok bool
 }
 
+func (c *cursor) bytes(n uint64) []byte {
+	if n > uint64(len(c.b)) {
+		c.ok = false
+		return nil
+	}
+	b := c.b[:n]
+	c.b = c.b[n:]
+	return b
+}
+
 func (c *cursor) uvarint() uint64 {
 	if len(c.b) > 0 && c.b[0] < 0x80 {
 		v := c.b[0]

@@ -70,16 +70,20 @@ func (l *Log) recover() error {
 	if r.torn {
 		l.logger.Info("cut a torn write at the end of the log; it was never reported durable", "segment", l.path(segmentName(l.active.number)), "offset", l.active.end)
 	}
-	l.members.endRecovery(&r.found, slices.Clone(l.segments))
+	l.applied.cut, l.applied.records = r.cut, r.records
+	l.members.endRecovery(slices.Clone(l.segments))
 	return l.adoptFree(numbers[:first])
 }
 
-// read fills the index from the segments that begin at the checkpoint.
-func (l *Log) read(cp checkpoint, numbers []uint64) (*recovery, error) {
-	r := &recovery{dir: l.dir, fs: l.fs, members: &l.members, progress: l.options.Progress}
+func (l *Log) newRecovery() *recovery {
+	return &recovery{dir: l.dir, fs: l.fs, members: &l.members, progress: l.options.Progress}
+}
+
+// run is recovery.run. The log then owns the segments that were opened, also after an error.
+func (l *Log) run(r *recovery, cp checkpoint, numbers []uint64) error {
 	err := r.run(cp, numbers)
 	l.segments, l.spares = r.segments, r.spares
-	return r, err
+	return err
 }
 
 // begin creates the first segment of a new log.
@@ -101,7 +105,7 @@ func (l *Log) begin(numbers []uint64) error {
 		return err
 	}
 	l.segments, l.active = []*segment{s}, s
-	l.members.endRecovery(new(foundLogs), []*segment{s})
+	l.members.setSegments([]*segment{s})
 	l.round, l.nextNumber = 1, 2
 	if err := l.options.Checkpoints.SaveCheckpoint(checkpoint{id: l.id, first: 1}.append(nil)); err != nil {
 		return fmt.Errorf("wal: save checkpoint of %s: %w", l.dir, err)
@@ -207,35 +211,40 @@ type recovery struct {
 	lastRound int64    // offset of the last valid round in it
 	torn      bool     // the log ends with an incomplete write
 	batches   uint64
-	records   uint64
+	records   uint64 // without those that the saved index has
 	bytes     int64
 	window    []byte
 	record    record // the current one; a field, so that it is not allocated each time
-	indexer   *indexer
-	found     foundLogs
+	cut       cut    // the last frame with records
+
+	saved    *savedIndex // nil if the whole log is read
+	expected []*segment  // all that an extent may refer to, also those that are not open yet
 }
 
 func (r *recovery) run(cp checkpoint, numbers []uint64) error {
 	if err := r.readSegments(cp, numbers); err != nil {
 		return err
 	}
-	var broken *memberLog
-	for ml := range r.found.existing() {
-		if ml.gap() != 0 && (broken == nil || ml.member.Compare(broken.member) < 0) {
-			broken = ml
-		}
-	}
-	if ml := broken; ml != nil {
+	if ml := r.members.firstWithGap(); ml != nil {
 		return corrupt(r.dir, 0, -1, "group %016x member %d: entry %d is missing (base %d, last %d)", ml.member.Group, ml.member.ID, ml.gap(), ml.base, ml.last)
 	}
 	return nil
 }
 
+// expectSegments lets the table refer to the segments from first to before end.
+func (r *recovery) expectSegments(logID, first, end uint64) {
+	for number := first; number < end; number++ {
+		r.expected = append(r.expected, &segment{header: header{logID: logID, number: number}, end: dataStart})
+	}
+	r.members.setSegments(r.expected)
+}
+
 func (r *recovery) readSegments(cp checkpoint, numbers []uint64) error {
-	r.indexer = startIndexer(r.members, &r.found)
-	defer r.indexer.finish()
 	if len(numbers) == 0 || numbers[0] != cp.first {
 		return corrupt(r.dir, cp.first, -1, "segment is missing: the log begins there")
+	}
+	if r.saved == nil {
+		r.expectSegments(cp.id, cp.first, cp.first+uint64(len(numbers)))
 	}
 	ended := false
 	for i, number := range numbers {
@@ -252,7 +261,8 @@ func (r *recovery) readSegments(cp checkpoint, numbers []uint64) error {
 		if err != nil {
 			return fmt.Errorf("wal: open segment: %w", err)
 		}
-		seg := &segment{header: header{logID: cp.id, number: number}, file: file, end: dataStart}
+		seg := r.expected[number-r.expected[0].number]
+		seg.file = file
 		seg.refs.Store(1)
 		s, err := scanSegment(r.dir, file, number, cp.id, r.window)
 		if err != nil {
@@ -266,9 +276,12 @@ func (r *recovery) readSegments(cp checkpoint, numbers []uint64) error {
 			r.segments = append(r.segments, seg)
 			s.round = r.sound
 		}
-		if ended {
+		switch {
+		case ended:
 			err = r.unused(s, number)
-		} else {
+		case r.saved != nil && number < r.saved.readFrom():
+			err = r.saved.skip(s, seg)
+		default:
 			err = r.segment(s, seg)
 			r.sound = s.round
 			ended = !s.sealed
@@ -290,6 +303,8 @@ func (r *recovery) readSegments(cp checkpoint, numbers []uint64) error {
 
 // segment applies the records of one segment.
 func (r *recovery) segment(s *scanner, seg *segment) error {
+	var last frame
+	var lastOff int64
 	for {
 		off := s.off
 		f, records, ok, err := s.next()
@@ -300,6 +315,8 @@ func (r *recovery) segment(s *scanner, seg *segment) error {
 			break
 		}
 		r.batches++
+		r.saved.notice(seg.number, off, f)
+		last, lastOff = f, off
 		at := off + frameBytes
 		for len(records) > 0 {
 			body, size, _ := item(records)
@@ -312,13 +329,15 @@ func (r *recovery) segment(s *scanner, seg *segment) error {
 					return err
 				}
 			}
-			if rec.kind != kindVoid {
-				r.indexer.add(rec, place{segment: seg, off: uint32(at), size: uint32(size)})
+			if !r.saved.has(rec.member, f.round) {
+				r.apply(rec, place{segment: seg, off: uint32(at), size: uint32(size)})
 			}
-			r.records++
 			at += int64(size)
 			records = records[size:]
 		}
+	}
+	if lastOff != 0 {
+		r.cut = cutAt(seg.number, lastOff, last)
 	}
 	r.round = max(r.round, s.round)
 	r.bytes += s.off - dataStart
@@ -342,6 +361,18 @@ func (r *recovery) segment(s *scanner, seg *segment) error {
 	r.torn = highest != 0 && highest >= s.round
 	r.round = max(r.round, highest)
 	return nil
+}
+
+func (r *recovery) apply(rec *record, at place) {
+	if r.records++; rec.kind == kindVoid {
+		return
+	}
+	ml := r.members.use(rec.member)
+	defer r.members.unuse(ml)
+	r.members.apply(ml, &queued{
+		kind: rec.kind, hasState: rec.hasState, state: rec.state,
+		first: rec.first, count: rec.count, base: rec.base, baseTerm: rec.baseTerm,
+	}, at)
 }
 
 // unused makes sure that a segment after the end of the log is empty.

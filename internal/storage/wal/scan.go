@@ -164,8 +164,8 @@ func scanSegment(dir string, file vfs.File, number, logID uint64, buf []byte) (*
 		return nil, fmt.Errorf("wal: size of segment %s: %w", segmentName(number), err)
 	}
 	s := &scanner{window: window{file: file, size: size, buf: buf[:0]}, off: dataStart}
-	b, err := s.view(0, int(min(size, segmentHeader)))
-	if err != nil {
+	b := make([]byte, min(size, segmentHeader)) // not through the window, since recovery may need no more
+	if _, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("wal: read header of segment %s: %w", segmentName(number), err)
 	}
 	h, reason, err := decodeHeader(b)

@@ -39,7 +39,7 @@ const packEvery = 32
 func (t *table) init() {
 	t.count.Store(0)
 	for i := range t.shards {
-		t.shards[i].unpacked = make(map[Member]*memberLog)
+		t.shards[i].unpacked, t.shards[i].packed = make(map[Member]*memberLog), packedLogs{}
 	}
 }
 
@@ -55,13 +55,12 @@ func (t *table) use(m Member) *memberLog {
 	defer s.mu.Unlock()
 	ml := s.unpacked[m]
 	if ml == nil {
-		segments := atomics.Load(&t.segments)
-		if segments != nil && len(s.unpacked) >= s.packAt {
+		if len(s.unpacked) >= s.packAt {
 			s.makeRoom()
 		}
 		ml = s.newLog(m)
 		if packed := s.packed.take(m); packed != nil {
-			ml.unpack(packed, *segments)
+			ml.unpack(packed, *atomics.Load(&t.segments))
 		}
 		s.unpacked[m] = ml
 	}
@@ -120,9 +119,10 @@ func (s *shard) makeRoom() {
 	s.packAt = len(s.unpacked) + max(packEvery, len(s.unpacked)/2)
 }
 
-// putAway packs an index, or drops it if its member does not exist. It does nothing if the index is in use or long.
+// putAway packs an index, or drops it if its member does not exist. It does nothing if the index is in use or long,
+// or if recovery has yet to fill a gap in it.
 func (s *shard) putAway(ml *memberLog) {
-	if ml.uses.Load() > 0 || len(ml.extents) > maxPackedExtents {
+	if ml.uses.Load() > 0 || len(ml.extents) > maxPackedExtents || ml.gap() != 0 {
 		return
 	}
 	if ml.exists {
@@ -140,21 +140,32 @@ func (s *shard) putAway(ml *memberLog) {
 // the list.
 func (t *table) setSegments(all []*segment) { atomics.Store(&t.segments, &all) }
 
-// endRecovery takes the indexes that recovery has found, and packs the short ones.
-func (t *table) endRecovery(found *foundLogs, segments []*segment) {
+// firstWithGap returns the index of the first member that lacks an entry, or nil. Only recovery may call it.
+func (t *table) firstWithGap() (first *memberLog) {
+	for i := range t.shards {
+		t.shards[i].eachUnpacked(func(ml *memberLog) {
+			if ml.gap() != 0 && (first == nil || ml.member.Compare(first.member) < 0) {
+				first = ml
+			}
+		})
+	}
+	return first
+}
+
+// endRecovery packs the short indexes, and prepares the others for the writer.
+func (t *table) endRecovery(segments []*segment) {
 	t.setSegments(segments)
 	for i := range t.shards {
-		t.shards[i].packed.reserve(t.len() / len(t.shards))
-	}
-	for ml := range found.existing() {
-		s := t.shard(ml.member)
-		if len(ml.extents) <= maxPackedExtents {
-			s.packed.put(ml)
-			continue
+		s := &t.shards[i]
+		long := make(map[Member]*memberLog) // a map never gets smaller
+		for _, ml := range s.unpacked {
+			s.putAway(ml)
 		}
-		copied := s.newLog(ml.member) // the original would keep its whole array in memory
-		copied.unpack(ml.pack(nil), segments)
-		s.unpacked[ml.member] = copied
+		for m, ml := range s.unpacked {
+			ml.resumeWriting()
+			long[m] = ml
+		}
+		s.unpacked, s.packAt = long, 0
 	}
 }
 

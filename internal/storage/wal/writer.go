@@ -300,12 +300,15 @@ func (l *Log) collect(round []*Batch, seal *frame) {
 // complete updates the index and calls the done functions.
 func (l *Log) complete(seg *segment, round []*Batch, end int64) {
 	var bytes int64
+	l.applied.Lock()
 	for _, b := range round {
 		bytes += int64(b.Size())
 		if b.at == 0 {
 			continue
 		}
 		l.options.Manual.tell(b)
+		l.applied.cut = cut{segment: seg.number, off: b.at, round: l.Synced(), frame: [frameBytes]byte(b.frame())}
+		l.applied.records += uint64(len(b.records))
 		for i := range b.records {
 			q := &b.records[i]
 			l.members.apply(q.ml, q, place{segment: seg, off: uint32(b.at) + q.off, size: q.size})
@@ -315,6 +318,7 @@ func (l *Log) complete(seg *segment, round []*Batch, end int64) {
 			}
 		}
 	}
+	l.applied.Unlock()
 	l.mu.Lock()
 	seg.end = end
 	l.queuedBytes -= bytes
