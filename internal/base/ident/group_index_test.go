@@ -1,7 +1,9 @@
 package ident
 
 import (
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -18,10 +20,18 @@ func TestGroupIndexIsLikeAMapAndFreesItsPages(t *testing.T) {
 			t.Fatalf("group %s has %d, want %d", g, index.Get(g), model[g])
 		}
 	}
+	maps.DeleteFunc(model, func(_ GroupID, number uint32) bool { return number == 0 })
+	var order []GroupID
+	for g := range index.All() {
+		order = append(order, g)
+	}
+	if !slices.IsSorted(order) || !maps.Equal(maps.Collect(index.All()), model) {
+		t.Fatalf("All yields %v, want %v in order", order, model)
+	}
 	for g := range model {
 		index.Set(g, 0)
 	}
-	if len(index.pages) > 0 {
-		t.Fatalf("%d pages are left", len(index.pages))
+	if len(index.later) > 0 || slices.ContainsFunc(index.first, func(p *indexPage) bool { return p != nil }) {
+		t.Fatalf("pages are left: %v", index)
 	}
 }

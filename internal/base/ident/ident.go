@@ -7,6 +7,7 @@ package ident
 import (
 	"crypto/rand"
 	"encoding/binary"
+	hexcode "encoding/hex"
 	"fmt"
 	"strconv"
 )
@@ -81,10 +82,10 @@ func hex(v uint64) string {
 }
 
 func parse(b []byte, to *uint64) error {
-	v, err := strconv.ParseUint(string(b), 16, 64)
-	if err != nil || len(b) != 16 {
+	var raw [8]byte
+	if n, err := hexcode.Decode(raw[:], b[:min(len(b), 16)]); err != nil || n != 8 || len(b) != 16 {
 		return fmt.Errorf("ident: %q is not an identifier: want sixteen hexadecimal digits", b)
 	}
-	*to = v
+	*to = binary.BigEndian.Uint64(raw[:])
 	return nil
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
@@ -18,6 +19,23 @@ func (h *Maintenance) relieveDisk() {
 	} else {
 		h.health.reserve.ForgetFreeing()
 	}
+}
+
+// A start replays the catalog's log, which takes far longer for each byte than its snapshot. So at this interval the
+// catalog takes a snapshot unless its log is short, even if that is below the usual limit.
+const (
+	catalogInterval = 2 * time.Minute
+	shortCatalogLog = 512 << 10
+)
+
+func (h *Maintenance) shortenCatalogLog(now int64) {
+	if now < h.catalogDue {
+		return
+	}
+	if m := h.catalog(); h.catalogDue != 0 && m != nil && m.applier.Snapshots.LogBytes() > shortCatalogLog {
+		m.applier.Snapshots.ShrinkLog()
+	}
+	h.catalogDue = now + int64(catalogInterval)
 }
 
 // shrinkLog makes the members with the most log, and those that freed space, compact it long before their next snapshot would be due. Those that

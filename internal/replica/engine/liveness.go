@@ -129,6 +129,7 @@ func (h *Host) SendHeartbeats() {
 		}
 	}
 	h.Maintenance.relieveDisk()
+	h.Maintenance.shortenCatalogLog(now)
 	h.Lifecycle.stepBack()
 	h.Lifecycle.leaveBrokenLinks()
 	if len(silent) > 0 {

@@ -118,6 +118,8 @@ type Maintenance struct {
 	directory *Directory
 	loader    *loader
 	probe     durable.Probe
+
+	catalogDue int64 // the monotonic time of the next shortenCatalogLog; only the heartbeat uses it
 }
 
 // Lifecycle starts and destroys members, and changes the members and leaders of groups.

@@ -148,6 +148,7 @@ type listReader struct {
 	name    string
 	commons []common
 	buffer  []byte
+	spelled []byte // memory for the next name
 }
 
 func (img *image) newListReader(c *coder) *listReader {
@@ -190,7 +191,8 @@ func (r *listReader) begin() (shared common) {
 		return shared
 	}
 	r.buffer = r.read(r.buffer, MaxName-same)
-	r.setName(r.name[:same] + string(r.buffer))
+	r.spelled = append(append(r.spelled[:0], r.name[:same]...), r.buffer...)
+	r.setName(string(r.spelled))
 	return r.commons[number]
 }
 

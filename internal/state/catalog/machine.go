@@ -263,9 +263,11 @@ func (m *Machine) enterTable(t *groupTable) {
 		}
 		clear(alike)
 	}
-	for g := range t.list().after("") {
-		if !g.settled() {
-			m.unsettled.ReplaceOrInsert(detach(*g))
+	var g Group
+	for row := range t.rows.After("") {
+		if t.read(&g, "", row.Content); !g.settled() { // only these need their names
+			g.Name = row.Name()
+			m.unsettled.ReplaceOrInsert(detach(g))
 		}
 		if alike[parts{g.Spec, g.Membership, g.Rare}]++; len(alike) == mostKinds {
 			countAlike()

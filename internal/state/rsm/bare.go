@@ -20,7 +20,7 @@ func (s *State) AppendBare(b []byte, limit int) []byte {
 	if !s.Build.HasStateQueries() || len(data) == 0 || bareHead+len(data) > limit {
 		return b
 	}
-	if l := s.Summary(); l.ReadsWait || l.Dormant || s.Sealed != 0 {
+	if s.Ledger.Locked() || s.Ledger.Dormant() || s.Sealed != 0 {
 		return b
 	}
 	return append(binary.LittleEndian.AppendUint32(append(b, s.Rules), uint32(s.Behavior)), data...)

@@ -85,19 +85,25 @@ func (d *disk) SetIdentity(id Identity) error {
 	return nil
 }
 
+// MemberPages reads each page while the caller works on the one before, since a start waits for a million records.
 func (d *disk) MemberPages() iter.Seq2[[]MemberRecord, error] {
 	return func(yield func([]MemberRecord, error) bool) {
-		var page memberPage
-		for from := []byte{}; from != nil; {
-			var err error
-			if from, err = d.readPage(&page, from); err != nil {
-				yield(nil, fmt.Errorf("store: list the members: %w", err))
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		page, ahead := new(memberPage), new(memberPage)
+		next, err := d.readPage(page, []byte{})
+		for err == nil {
+			from := next
+			if from != nil {
+				reading.Go(func() { next, err = d.readPage(ahead, from) })
+			}
+			if !yield(page.records, nil) || from == nil {
 				return
 			}
-			if !yield(page.records, nil) {
-				return
-			}
+			reading.Wait()
+			page, ahead = ahead, page
 		}
+		yield(nil, fmt.Errorf("store: list the members: %w", err))
 	}
 }
 

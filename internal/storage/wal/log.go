@@ -182,10 +182,22 @@ type Recovered struct {
 }
 
 // Members returns the members of the log, ordered by group and number.
-func (l *Log) Members() []Member {
-	members := l.members.needing(math.MaxUint32)
-	slices.SortFunc(members, Member.Compare)
-	return members
+func (l *Log) Members() []Member { return inOrder(l.members.needing(math.MaxUint32)) }
+
+// inOrder returns the members sorted. Nearly every group has only one, so it seldom compares any.
+func inOrder(members []Member) []Member {
+	var places ident.GroupIndex
+	for i, m := range members {
+		if places.Get(ident.GroupID(m.Group)) != 0 {
+			return slices.SortedFunc(slices.Values(members), Member.Compare)
+		}
+		places.Set(ident.GroupID(m.Group), uint32(i+1))
+	}
+	sorted := make([]Member, 0, len(members))
+	for _, place := range places.All() {
+		sorted = append(sorted, members[place-1])
+	}
+	return sorted
 }
 
 // Load returns the durable state of a member, or false if the log does not have the member.

@@ -172,12 +172,9 @@ func (t *table) endRecovery(segments []*segment) {
 // peek returns the index of a member, or nil. Unlike use, it leaves a packed index packed, and returns a copy of it.
 // The caller holds the shard's lock for as long as it uses the result.
 func (t *table) peek(s *shard, m Member) *memberLog {
-	if ml := s.unpacked[m]; ml != nil {
-		return ml
-	}
 	packed := s.packed.find(m)
 	if packed == nil {
-		return nil
+		return s.unpacked[m]
 	}
 	_, index := packed.split()
 	s.peeked.unpack(index, *atomics.Load(&t.segments))

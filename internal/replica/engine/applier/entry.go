@@ -64,6 +64,9 @@ func (a *Applier) applyBatch(t *task) error {
 	if !wasObject && a.state.IsObject() {
 		a.becameObject()
 	}
+	if t.passing && a.hooks == nil {
+		return nil
+	}
 	life, policy := a.Ledger().Life, a.Ledger().Policy
 	defer a.Leadership.tellUsed()
 	if a.publish(&a.state); a.hooks != nil && a.Ledger().Life != life {

@@ -63,7 +63,8 @@ func (a *Applier) replay(last uint64) error {
 		}
 		tasks := make([]task, len(entries))
 		for i, e := range entries {
-			tasks[i].entry = e
+			next := entries[min(i+1, len(entries)-1)]
+			tasks[i] = task{entry: e, passing: next.Index > e.Index && next.Kind == consensus.EntryCommand}
 		}
 		if err := a.applyTasks(tasks); err != nil {
 			return err

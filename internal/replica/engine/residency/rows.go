@@ -157,6 +157,7 @@ type interned[T comparable] struct {
 	numbers map[T]uint32
 	values  []internedValue[T]
 	free    []uint32
+	last    uint32 // what intern has returned last. To compare a value is cheaper than to hash it
 }
 
 type internedValue[T comparable] struct {
@@ -165,7 +166,11 @@ type internedValue[T comparable] struct {
 }
 
 func intern[T comparable](in *interned[T], value T) uint32 {
-	n, known := in.numbers[value]
+	n := in.last
+	known := int(n) < len(in.values) && in.values[n].value != nil && *in.values[n].value == value
+	if !known {
+		n, known = in.numbers[value]
+	}
 	if !known {
 		if in.numbers == nil {
 			in.numbers = make(map[T]uint32)
@@ -176,6 +181,7 @@ func intern[T comparable](in *interned[T], value T) uint32 {
 		in.numbers[value], in.values[n].value = n, new(value)
 	}
 	in.values[n].users++
+	in.last = n
 	return n
 }
 

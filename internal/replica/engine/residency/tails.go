@@ -39,12 +39,12 @@ func tailBytes(tail uint8) int64 {
 	return tailOverhead + entryOverhead*int64(tail)
 }
 
-// TailBudget returns how much memory the tails may use: five eighths of that for members. volume is the size of the
-// log's volume, 0 if it has no limit.
+// TailBudget returns how much memory the tails may use: half of that for members. volume is the size of the
+// log's volume, 0 if it has no limit. Longer tails would be folded less often, but each load replays one.
 func (b *Memory) TailBudget(volume int64) int64 {
 	budget := int64(mostTailBytes)
 	if b.Limit > 0 {
-		budget = min(budget, (b.Limit-b.cut.Load())*5/8)
+		budget = min(budget, b.bound()/2)
 	}
 	if volume > 0 {
 		budget = min(budget, volume/volumeShare/tailUnit*entryOverhead)
@@ -52,7 +52,7 @@ func (b *Memory) TailBudget(volume int64) int64 {
 	return budget
 }
 
-// SuspensionBudget returns how much memory the effects of unloaded leaders may use: what the tails leave.
+// SuspensionBudget returns how much memory the effects of unloaded leaders may use.
 func (b *Memory) SuspensionBudget() int64 {
 	if b.Limit <= 0 {
 		return math.MaxInt64
