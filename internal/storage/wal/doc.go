@@ -12,8 +12,8 @@
 //     Batches survive in the order of submission, without gaps.
 //  3. Done functions run in the order of submission, on one goroutine.
 //  4. Durable data that can no longer be read is reported as ErrCorrupt, with
-//     segment, offset and remedy. It is never skipped or cut. Only a write that was
-//     never reported as durable is cut.
+//     segment, offset and remedy, by Open or by the call that reads it. It is never
+//     cut. Only a write that was never reported as durable is cut.
 //  5. A failed write or sync is never retried: every later call returns ErrFailed.
 //     Open the log again to find out what is on the disk.
 //  6. A full disk loses nothing. Full reports it while there is still a reserve.

@@ -23,6 +23,21 @@ var walMutants = []Mutant{
 		CaughtBy: "./internal/storage/wal -run ^TestHazard29_",
 	},
 	{
+		Name: "saved-index-gets-a-round-twice", Hazard: 28, File: "internal/storage/wal/index_read.go",
+		Old: "round <= x.cuts[m.Group%shardCount].round", New: "round < x.cuts[m.Group%shardCount].round",
+		CaughtBy: "./internal/storage/wal -run ^TestOpenAppliesOnly",
+	},
+	{
+		Name: "saved-index-has-one-cut-for-all-shards", Hazard: 28, File: "internal/storage/wal/index_read.go",
+		Old: "round <= x.cuts[m.Group%shardCount].round", New: "round <= x.cuts[shardCount-1].round",
+		CaughtBy: "./internal/storage/wal -run ^TestOpenAppliesOnly",
+	},
+	{
+		Name: "saved-index-of-a-lost-history", Hazard: 28, File: "internal/storage/wal/index_read.go",
+		Old: "if !r.saved.reached || needsFreed {", New: "if needsFreed {",
+		CaughtBy: "./internal/storage/wal -run ^TestTheIndexOfAnotherHistory",
+	},
+	{
 		Name: "segment-freed-while-it-is-needed", Hazard: 30, File: "internal/storage/wal/forward.go",
 		Old: "r.found = len(r.members)", New: "r.members, r.found = nil, 0",
 		CaughtBy: "./internal/storage/wal -run ^TestHazard28_30_",

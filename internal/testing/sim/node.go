@@ -155,7 +155,8 @@ func (n *node) openLog(checkpoints wal.Checkpoints) (*wal.Log, error) {
 	log, err := wal.Open("wal", wal.Options{
 		OnMismatch: mismatch,
 		FS:         n.disk.files(), SegmentBytes: 64 << 10, Checkpoints: checkpoints, MaxQueuedBytes: n.w.plan.queued,
-		Manual: &wal.Manual{Monotonic: n.process.Monotonic, Random: n.w.random.Uint64, Wake: n.diskWaits, Durable: n.disk.wrote},
+		IndexEvery: n.w.plan.indexEvery(),
+		Manual:     &wal.Manual{Monotonic: n.process.Monotonic, Random: n.w.random.Uint64, Wake: n.diskWaits, Durable: n.disk.wrote},
 	})
 	if err == nil {
 		n.log = log

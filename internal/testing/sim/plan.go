@@ -337,3 +337,11 @@ func drawBody(seed uint64, f Faults) int {
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// indexEvery is wal.Options.IndexEvery. No run has as many members as a log needs to save its index by default.
+func (p *Plan) indexEvery() int {
+	if p.Seed%4 == 3 {
+		return 50
+	}
+	return 0
+}
