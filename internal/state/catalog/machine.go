@@ -265,7 +265,8 @@ func (m *Machine) enterTable(t *groupTable) {
 	}
 	var g Group
 	for row := range t.rows.After("") {
-		if t.read(&g, "", row.Content); !g.settled() { // only these need their names
+		t.read(&g, "", row.Content)
+		if !g.settled() { // only these need their names
 			g.Name = row.Name()
 			m.unsettled.ReplaceOrInsert(detach(g))
 		}

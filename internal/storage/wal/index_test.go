@@ -221,7 +221,8 @@ func TestDamageBeforeTheSavedIndexCostsOnlyItsEntry(t *testing.T) {
 func TestTheIndexGivesWayOnAFullDisk(t *testing.T) {
 	x := newIndexedLog(t, 5)
 	defer x.Close()
-	if x.write(300); !x.hasIndex() {
+	x.write(300)
+	if !x.hasIndex() {
 		t.Fatal("no index was saved")
 	}
 	s, err := x.Space()

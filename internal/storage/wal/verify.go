@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// Verify reads all that the next Open may read. That includes records that nobody needs any more: damage in one of them would cost the whole
-// log then. If it finds damage, it returns ErrCorrupt, and the log frees that segment and all older ones in the background. A damaged
-// entry that is still needed delays this, see Heaviest.
+// Verify reads all that the next Open may read. That includes records that nobody needs any more: damage in one of them
+// would cost the whole log then. If it finds damage, it returns ErrCorrupt, and the log frees that segment and all
+// older ones in the background. A damaged entry that is still needed delays this, see Heaviest.
 //
 // read is called after each portion, and its error ends Verify. Calls must not overlap.
 func (l *Log) Verify(read func(bytes int) error) error {
