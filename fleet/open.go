@@ -301,7 +301,7 @@ func (n *Node) openGossip(open func(gossip.Config) (peers.Gossip, error)) (err e
 	return n.advertiseListen()
 }
 
-// Open reads the whole log, which can take long. The admin API already listens then, so that a probe sees that the
+// Open reads the node's data, which can take long. The admin API already listens then, so that a probe sees that the
 // process is alive and does not kill it.
 
 // openingLogInterval is how often a node logs what it does while it opens.

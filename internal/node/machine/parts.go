@@ -63,7 +63,7 @@ func (c Config) openStorage(reading func(read, total int) error) (store.Store, *
 	dir := "wal"
 	if c.InMemory {
 		kept = store.OpenMemory(c.Name)
-		options.FS, options.SegmentBytes = vfs.NewMemory(), 4<<20
+		options.FS, options.SegmentBytes, options.IndexEvery = vfs.NewMemory(), 4<<20, -1
 	} else {
 		if kept, err = store.Open(c.DataDir, store.Options{Name: c.Name, Logger: c.Logger}); err != nil {
 			return nil, nil, err

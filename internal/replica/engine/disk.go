@@ -21,19 +21,15 @@ func (h *Maintenance) relieveDisk() {
 	}
 }
 
-// A start replays the catalog's log, which takes far longer for each byte than its snapshot. So at this interval the
-// catalog takes a snapshot unless its log is short, even if that is below the usual limit.
-const (
-	catalogInterval = 2 * time.Minute
-	shortCatalogLog = 512 << 10
-)
+// catalogInterval is the time between two calls of applier.Snapshots.ShortenCatalogLog.
+const catalogInterval = 2 * time.Minute
 
 func (h *Maintenance) shortenCatalogLog(now int64) {
 	if now < h.catalogDue {
 		return
 	}
-	if m := h.catalog(); h.catalogDue != 0 && m != nil && m.applier.Snapshots.LogBytes() > shortCatalogLog {
-		m.applier.Snapshots.ShrinkLog()
+	if m := h.catalog(); h.catalogDue != 0 && m != nil {
+		m.applier.Snapshots.ShortenCatalogLog()
 	}
 	h.catalogDue = now + int64(catalogInterval)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -80,6 +81,24 @@ func testANewNodeDoesNotReplayALongLogOfTheCatalog(t *testing.T) {
 		c.host(1).Snapshots.PrepareForLearners(t.Context(), ident.Catalog)
 		s, err := c.host(1).Directory.Status(t.Context(), ident.Catalog)
 		if err != nil || (s.SnapshotSize > 0) != (size > 1<<10) {
+			t.Errorf("after a command of %d bytes, the snapshot has %d: %v", size, s.SnapshotSize, err)
+		}
+	}
+}
+
+func TestAQuietCatalogKeepsOnlyAShortLog(t *testing.T) {
+	inBubble(t, testAQuietCatalogKeepsOnlyAShortLog)
+}
+
+func testAQuietCatalogKeepsOnlyAShortLog(t *testing.T) {
+	c, config := newCluster(t, 1, blobType), quick
+	config.SnapshotLeast = 16 << 20
+	c.add(ident.Catalog, "blob", config, 1)
+	for _, size := range []int{100 << 10, 500 << 10} {
+		c.command(ident.Catalog, Proposal{Body: make([]byte, size)})
+		time.Sleep(catalogInterval + time.Second)
+		s, err := c.host(1).Directory.Status(t.Context(), ident.Catalog)
+		if err != nil || (s.SnapshotSize > 0) != (size > 100<<10) {
 			t.Errorf("after a command of %d bytes, the snapshot has %d: %v", size, s.SnapshotSize, err)
 		}
 	}

@@ -109,6 +109,9 @@ func (l *Log) retireStep() (freed bool) {
 
 // passOver moves the checkpoint past the oldest segment and releases it.
 func (l *Log) passOver(s *segment) bool {
+	if err := l.dropIndexUpTo(s.number); err != nil {
+		l.logger.Warn("cannot remove an outdated index of the log", "dir", l.dir, "err", err)
+	}
 	if err := l.saveCheckpoint(s.number + 1); err != nil {
 		l.logger.Warn("cannot save the checkpoint of the log; an old segment stays", "segment", l.path(segmentName(s.number)), "err", err)
 		return false

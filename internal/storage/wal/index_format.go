@@ -12,40 +12,42 @@ import (
 // It consists of items like those of a segment, whose bodies are varints:
 //
 //	head    version | log id | first segment | for each segment that Open skips: generation, end
-//	shard   cut: segment, offset, round, frame (40 bytes) | for each member: length, group, id, see memberLog.pack
+//	shard   position: segment, offset, round, checksum | for each member: length, group, id, see memberLog.pack
 //
 // The head is followed by one item for each shard of the table. The shards are copied one after another while the log
-// is written, so each has a cut of its own.
+// is written, so each has a position of its own.
 const (
 	indexName    = "index"
 	indexVersion = 1
+	maxIndexItem = 1 << 30 // enough for a billion members, and fits into every int
 )
 
-// A cut is the last frame of a round. A shard of the saved index has all records up to there, and no later one.
-type cut struct {
+// A position is that of the last frame of a round. A shard of the saved index has all records up to there, and no
+// later one.
+type position struct {
 	segment uint64 // 0 before the first frame
 	off     int64
 	round   uint64
-	frame   [frameBytes]byte // tells this log from a copy that has continued differently
+	frames  uint32 // checksum of the segment's frames so far, which tells the log from a copy that went on differently
 }
 
-func cutAt(segment uint64, off int64, f frame) cut {
-	c := cut{segment: segment, off: off, round: f.round}
-	f.put(c.frame[:])
-	return c
+// advance moves to the next frame with records.
+func (p *position) advance(segment uint64, off int64, round uint64, frame []byte) {
+	if segment != p.segment {
+		p.frames = 0
+	}
+	*p = position{segment, off, round, crc32.Update(p.frames, castagnoli, frame[itemHeader:])}
 }
 
-func (c *cut) appendTo(b []byte) []byte {
-	return append(appendUvarints(b, c.segment, uint64(c.off), c.round), c.frame[:]...)
+func (p *position) appendTo(b []byte) []byte {
+	return appendUvarints(b, p.segment, uint64(p.off), p.round, uint64(p.frames))
 }
 
-func (c *cursor) cut() cut {
-	at := cut{segment: c.uvarint(), off: int64(c.uvarint()), round: c.uvarint()}
-	copy(at.frame[:], c.bytes(frameBytes))
-	return at
+func (c *cursor) position() position {
+	return position{segment: c.uvarint(), off: int64(c.uvarint()), round: c.uvarint(), frames: uint32(c.uvarint())}
 }
 
-// An indexHead lists the segments before the one of the first cut.
+// An indexHead lists the segments before that of the first shard's position.
 type indexHead struct {
 	logID, first uint64
 	skipped      []sealedSegment
@@ -119,7 +121,7 @@ func (t *table) readMembers(s *shard, c *cursor, segments []*segment) error {
 	for len(c.b) > 0 {
 		member := cursor{b: c.bytes(c.uvarint()), ok: true}
 		ml.member = Member{Group: member.uvarint(), ID: member.uvarint()}
-		if !c.ok || !member.ok || t.shard(ml.member) != s || !ml.unpack(member.b, segments) {
+		if !c.ok || !member.ok || t.shard(ml.member) != s || !ml.tryUnpack(member.b, segments) {
 			return errMalformedIndex
 		}
 		for i := range ml.extents {

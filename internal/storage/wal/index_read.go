@@ -8,63 +8,61 @@ import (
 )
 
 var (
+	errUnusableIndex  = errors.New("the saved index is of no use")
 	errMalformedIndex = errors.New("it is damaged")
-	errStaleIndex     = errors.New("it does not fit the segments")
+	errStaleIndex     = fmt.Errorf("%w: it does not fit the segments", errUnusableIndex)
 )
 
 // A savedIndex says which part of the log the table has from the file.
 type savedIndex struct {
 	indexHead
-	cuts    [shardCount]cut
-	reached bool // recovery has found the frame of the last cut
+	shards  [shardCount]position
+	reached bool // recovery has come to the position of the last shard
 }
 
 // has reports whether the table has the records of a member in a round already.
 func (x *savedIndex) has(m Member, round uint64) bool {
-	return x != nil && round <= x.cuts[m.Group%shardCount].round
+	return x != nil && round <= x.shards[m.Group%shardCount].round
 }
 
 // notice is told of each frame that recovery reads.
-func (x *savedIndex) notice(segment uint64, off int64, f frame) {
-	if x != nil && !x.reached && off == x.cuts[shardCount-1].off {
-		x.reached = cutAt(segment, off, f) == x.cuts[shardCount-1]
+func (x *savedIndex) notice(at position) {
+	if x != nil && at == x.shards[shardCount-1] {
+		x.reached = true
 	}
 }
 
 // read fills the index from the segments that begin at the checkpoint, with the help of the saved index if possible.
+// It changes no file.
 func (l *Log) read(cp checkpoint, numbers []uint64) (*recovery, error) {
-	r, unusable := l.readAfterIndex(cp, numbers)
-	if unusable == nil {
-		l.index.readFrom = r.saved.readFrom()
-		return r, nil
+	r, err := l.readAfterIndex(cp, numbers)
+	if !errors.Is(err, errUnusableIndex) && !errors.Is(err, ErrCorrupt) { // a wrong index can make entries seem missing
+		return r, err
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		l.logger.Info("reading the whole log, without its saved index", "dir", l.dir, "reason", err)
 	}
 	l.forget()
 	r = l.newRecovery()
-	err := l.run(r, cp, numbers)
-	if errors.Is(unusable, fs.ErrNotExist) || err != nil && !errors.Is(err, ErrCorrupt) {
-		return r, err
+	return r, l.run(r, cp, numbers)
+}
+
+// adoptIndex keeps the saved index if recovery has used it. Any other must go before the log is written, since it may
+// describe another continuation.
+func (l *Log) adoptIndex(r *recovery) error {
+	l.applied.at, l.applied.records = r.at, r.records
+	if r.saved != nil {
+		l.index.readFrom = r.saved.readFrom()
+	} else if err := l.removeIndex(); err != nil {
+		return fmt.Errorf("wal: remove the outdated file %s: %w; delete it, and start again", l.path(indexName), err)
 	}
-	// The log may continue in another way than the one that the file describes.
-	l.logger.Info("the whole log was read, because its saved index is of no use", "dir", l.dir, "reason", unusable)
-	if err := l.removeIndex(); err != nil {
-		return r, fmt.Errorf("wal: remove the saved index: %w", err)
-	}
-	return r, err
+	return nil
 }
 
 func (l *Log) readAfterIndex(cp checkpoint, numbers []uint64) (*recovery, error) {
-	file, err := l.fs.Open(l.path(indexName))
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	size, err := file.Size()
-	if err != nil {
-		return nil, err
-	}
 	r := l.newRecovery()
-	if err := r.readIndex(&window{file: file, size: size}, cp, len(numbers)); err != nil {
-		return nil, err
+	if err := r.readIndex(l.path(indexName), cp, len(numbers)); err != nil {
+		return nil, fmt.Errorf("%w: %w", errUnusableIndex, err)
 	}
 	if err := l.run(r, cp, numbers); err != nil {
 		return nil, err
@@ -77,7 +75,16 @@ func (l *Log) readAfterIndex(cp checkpoint, numbers []uint64) (*recovery, error)
 }
 
 // readIndex fills the empty table from the file, for a log of so many segments.
-func (r *recovery) readIndex(file *window, cp checkpoint, segments int) error {
+func (r *recovery) readIndex(path string, cp checkpoint, segments int) error {
+	f, err := r.fs.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	file := &window{file: f}
+	if file.size, err = f.Size(); err != nil {
+		return err
+	}
 	body, off, err := file.item(0)
 	if err != nil {
 		return err
@@ -88,7 +95,7 @@ func (r *recovery) readIndex(file *window, cp checkpoint, segments int) error {
 	}
 	end := cp.first + uint64(segments)
 	if head.logID != cp.id || head.first > cp.first || head.readFrom() < cp.first || head.readFrom() >= end {
-		return errStaleIndex
+		return errors.New("it is of other segments")
 	}
 	// Its extents may be in segments that have been freed since. The records that follow then replace them.
 	r.saved = &savedIndex{indexHead: head}
@@ -98,7 +105,7 @@ func (r *recovery) readIndex(file *window, cp checkpoint, segments int) error {
 			return err
 		}
 		c := cursor{b: body, ok: true}
-		if r.saved.cuts[i] = c.cut(); !c.ok {
+		if r.saved.shards[i] = c.position(); !c.ok {
 			return errMalformedIndex
 		}
 		if err := r.members.readMembers(&r.members.shards[i], &c, r.expected); err != nil {
@@ -114,7 +121,11 @@ func (w *window) item(off int64) (body []byte, next int64, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	if b, err = w.view(off, itemHeader+align8(int(binary.LittleEndian.Uint32(b)))); err != nil {
+	length := binary.LittleEndian.Uint32(b)
+	if int64(length) > min(w.size-off, maxIndexItem) {
+		return nil, 0, errMalformedIndex
+	}
+	if b, err = w.view(off, itemHeader+align8(int(length))); err != nil {
 		return nil, 0, err
 	}
 	body, size, ok := item(b)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"math"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/storage/vfs"
@@ -28,6 +29,7 @@ const (
 type indexKeeping struct {
 	readFrom uint64 // of the file's head, 0 if there is no file
 	records  uint64 // Log.applied.records when the last save began
+	owed     bool   // the file was given up for lack of space
 	saving   *indexSave
 }
 
@@ -41,17 +43,18 @@ type indexSave struct {
 	resumeAt time.Duration
 }
 
-// keepIndex saves the index when that is due, and removes a saved one that is of no use or takes needed space.
+// keepIndex saves the index when that is due, and removes it while the disk is short of space.
 func (l *Log) keepIndex() {
-	k, tight := &l.index, l.Tight()
-	if tight {
-		l.abandonIndexSave()
-	}
+	k := &l.index
+	l.mu.Lock()
+	short := l.tight || l.full != nil
+	l.mu.Unlock()
 	var err error
-	if k.readFrom != 0 && (tight || k.readFrom < l.firstSegment()) {
-		err = l.removeIndex()
-	}
-	if err == nil && k.saving == nil && !tight && l.indexIsDue() {
+	switch {
+	case short:
+		k.owed = k.owed || k.readFrom != 0 || k.saving != nil
+		err = l.dropIndexUpTo(math.MaxUint64)
+	case k.saving == nil && l.indexIsDue():
 		err = l.beginIndexSave()
 	}
 	if err == nil && k.saving != nil && l.now() >= k.saving.resumeAt {
@@ -59,8 +62,21 @@ func (l *Log) keepIndex() {
 	}
 	if err != nil {
 		l.abandonIndexSave()
-		l.logger.Warn("cannot save the index of the log, so the next start may take longer", "dir", l.dir, "err", err)
+		l.logger.Warn("cannot keep the saved index of the log, so a start may take longer", "dir", l.dir, "err", err)
 	}
+}
+
+// dropIndexUpTo removes the saved index, and ends a save, if Open would have to read a segment or an older one with it.
+func (l *Log) dropIndexUpTo(segment uint64) error {
+	k := &l.index
+	if k.saving != nil && k.saving.head.readFrom() <= segment {
+		l.abandonIndexSave()
+	}
+	if k.readFrom == 0 || k.readFrom > segment {
+		return nil
+	}
+	k.readFrom = 0
+	return l.removeIndex()
 }
 
 func (l *Log) firstSegment() uint64 {
@@ -71,14 +87,14 @@ func (l *Log) firstSegment() uint64 {
 
 func (l *Log) indexIsDue() bool {
 	members := l.members.len()
-	if members < leastIndexed && l.options.IndexEvery == 0 {
+	if l.options.IndexEvery < 0 || l.options.IndexEvery == 0 && members < leastIndexed {
 		return false
 	}
 	l.applied.Lock()
-	unindexed, segment := l.applied.records-l.index.records, l.applied.cut.segment
+	unindexed, segment := l.applied.records-l.index.records, l.applied.at.segment
 	l.applied.Unlock()
 	every := cmp.Or(l.options.IndexEvery, max(leastUnindexed, members/membersPerRecord))
-	if unindexed < uint64(every) || segment < l.firstSegment() || l.Err() != nil {
+	if unindexed < uint64(every) && !l.index.owed || segment < l.firstSegment() || l.Err() != nil {
 		return false
 	}
 	s, err := l.Space()
@@ -87,8 +103,8 @@ func (l *Log) indexIsDue() bool {
 
 func (l *Log) beginIndexSave() error {
 	l.applied.Lock()
-	from := l.applied.cut.segment // no cut of a shard is earlier
-	l.index.records = l.applied.records
+	from := l.applied.at.segment // no shard gets an earlier one
+	l.index.records, l.index.owed = l.applied.records, false
 	l.applied.Unlock()
 
 	head := indexHead{logID: l.id, first: l.firstSegment()}
@@ -111,7 +127,7 @@ func (l *Log) continueIndexSave() error {
 		s.buffer = appendItem(s.buffer, func(b []byte) []byte {
 			l.applied.Lock()
 			defer l.applied.Unlock()
-			return l.members.shards[s.shards].appendMembers(l.applied.cut.appendTo(b))
+			return l.members.shards[s.shards].appendMembers(l.applied.at.appendTo(b))
 		})
 		s.shards++
 	}
@@ -129,9 +145,15 @@ func (l *Log) continueIndexSave() error {
 		s.resumeAt = l.now() + copyPause
 		return nil
 	}
-	l.index.saving, l.index.readFrom = nil, s.head.readFrom()
+	if err := s.file.Close(); err != nil {
+		return err
+	}
 	// The folder is not synced. After a crash, the former file is just as right.
-	return errors.Join(s.file.Close(), l.fs.Rename(l.path(indexName+tempSuffix), l.path(indexName)))
+	if err := l.fs.Rename(l.path(indexName+tempSuffix), l.path(indexName)); err != nil {
+		return err
+	}
+	l.index.saving, l.index.readFrom = nil, s.head.readFrom()
+	return nil
 }
 
 // indexSaveDue returns when the keeper must continue to save the index, 0 for never.
@@ -151,8 +173,9 @@ func (l *Log) abandonIndexSave() {
 }
 
 func (l *Log) removeIndex() error {
-	l.index.readFrom = 0
-	if err := l.fs.Remove(l.path(indexName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := l.fs.Remove(l.path(indexName)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	return l.fs.SyncDir(l.dir)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
@@ -49,6 +51,14 @@ func (x *indexedLog) write(batches int) {
 		for did := true; did; {
 			did, _ = x.Turn()
 		}
+	}
+}
+
+// saveIndex runs one save to its end.
+func (x *indexedLog) saveIndex() {
+	x.index.owed = true
+	for x.keepIndex(); x.index.saving != nil; x.keepIndex() {
+		x.clock += int64(copyPause)
 	}
 }
 
@@ -130,6 +140,89 @@ func TestASavedIndexMayReferToSegmentsThatAreFreeByNow(t *testing.T) {
 	closeLog(t, x.Log)
 }
 
+// The checkpoint is newer than the segments, as when only the log's folder is put back from a copy.
+func TestAnIndexThatNeedsAFreedSegmentIsNotUsed(t *testing.T) {
+	x := newIndexedLog(t, 7)
+	x.write(300)
+	closeLog(t, x.Log)
+	must(t, x.saveCheckpoint(x.firstSegment()+1))
+	err := x.open()
+	if err == nil {
+		defer x.Close()
+	}
+	if err == nil && x.index.readFrom != 0 || err != nil && !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("the index was used, or Open failed in another way than without it: %v", err)
+	}
+}
+
+// Two histories end with the same batch at the same place, but have stored different votes before it.
+func TestAnIndexDoesNotFitAHistoryThatOnlyEndsAlike(t *testing.T) {
+	x, voter := newIndexedLog(t, 8), Member{Group: 50, ID: 1}
+	x.options.IndexEvery = -1
+	x.write(3)
+	closeLog(t, x.Log)
+	copied := x.fs.Clone()
+	var lost []byte
+	for _, vote := range []uint64{2, 3} {
+		x.fs = copied.Clone()
+		must(t, x.open())
+		for _, m := range []Member{voter, {Group: 51, ID: 1}} {
+			x.want[m] = naiveLog{state: State{Term: 1}}
+			if m == voter {
+				x.want[m] = naiveLog{state: State{Term: 1, Vote: vote}}
+			}
+			b := x.NewBatch()
+			b.Append(m, new(x.want[m].state), nil)
+			must(t, x.Submit(b, true, nil))
+			x.Turn()
+		}
+		if lost == nil {
+			x.saveIndex()
+			lost = x.file(indexPath)
+		}
+		closeLog(t, x.Log)
+	}
+	x.putFile(indexPath, lost)
+	x.reopen()
+	closeLog(t, x.Log)
+}
+
+func TestAFailedSaveLeavesNoFile(t *testing.T) {
+	for _, kind := range []string{"create", "write", "sync", "rename"} {
+		x := newIndexedLog(t, 9)
+		x.fs.SetFault(func(op crashfs.Op) error {
+			if op.Kind == kind && strings.Contains(op.Name, indexName) {
+				return syscall.EIO
+			}
+			return nil
+		})
+		x.write(3)
+		x.saveIndex()
+		_, temps, err := listSegments(x.fs, "wal")
+		if err != nil || len(temps) > 0 || x.hasIndex() || x.index.readFrom != 0 {
+			t.Errorf("a failed %s leaves %v and %+v: %v", kind, temps, x.index, err)
+		}
+		closeLog(t, x.Log)
+	}
+}
+
+func TestAnErasureLeavesNoOlderIndex(t *testing.T) {
+	for batches := 140; batches < 200; batches += 7 { // some end during a save
+		x := newIndexedLog(t, 10)
+		x.write(batches)
+		x.options.IndexEvery = -1
+		e, err := x.Erase()
+		for left := 1; err == nil && left > 0; left, err = e.Step() {
+			x.clock += int64(copyPause)
+			x.Turn()
+		}
+		if err != nil || x.hasIndex() || x.index.saving != nil {
+			t.Errorf("after %d batches, the erasure leaves %+v: %v", batches, x.index, err)
+		}
+		closeLog(t, x.Log)
+	}
+}
+
 func TestADamagedIndexIsRemoved(t *testing.T) {
 	x := newIndexedLog(t, 2)
 	x.write(300)
@@ -159,10 +252,8 @@ func TestTheIndexOfAnotherHistoryIsNotUsed(t *testing.T) {
 		copied, want := x.fs.Clone(), x.want.clone()
 
 		x.reopen()
-		x.options.IndexEvery = 1
-		for x.write(1); x.index.saving != nil; x.Turn() {
-			x.clock += int64(copyPause)
-		}
+		x.write(1)
+		x.saveIndex()
 		closeLog(t, x.Log)
 		lost := x.file(indexPath)
 
@@ -179,7 +270,7 @@ func TestTheIndexOfAnotherHistoryIsNotUsed(t *testing.T) {
 	}
 }
 
-func TestASavedIndexHidesNoIncompleteSegment(t *testing.T) {
+func TestASavedIndexHidesNoSegmentThatLacksItsEnd(t *testing.T) {
 	x := newIndexedLog(t, 3)
 	x.write(300)
 	oldest := x.segments[0]
@@ -207,7 +298,6 @@ func TestDamageBeforeTheSavedIndexCostsOnlyItsEntry(t *testing.T) {
 	x.putFile(name, b)
 
 	must(t, x.open())
-	defer x.Close()
 	if _, err := x.Entries(victim, 1, 2, 1<<20); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("reading the entry: got %v, want ErrCorrupt", err)
 	}
@@ -216,6 +306,24 @@ func TestDamageBeforeTheSavedIndexCostsOnlyItsEntry(t *testing.T) {
 	if err := x.Verify(func(int) error { return nil }); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("Verify: got %v, want ErrCorrupt", err)
 	}
+	for !x.Tight() { // until the keeper has failed to copy the entry
+		x.write(1)
+	}
+	closeLog(t, x.Log)
+
+	// Neither that nor a passing read error may cost the index, without which the log does not open.
+	x.fs.SetReadFault(func(op crashfs.Op) error {
+		if op.Name == name {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if err := x.open(); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("got %v, want EIO", err)
+	}
+	x.fs.SetReadFault(nil)
+	must(t, x.open())
+	closeLog(t, x.Log)
 }
 
 func TestTheIndexGivesWayOnAFullDisk(t *testing.T) {
@@ -233,6 +341,12 @@ func TestTheIndexGivesWayOnAFullDisk(t *testing.T) {
 	}
 	if x.hasIndex() {
 		t.Error("the index was kept")
+	}
+	x.fs.SetCapacity(1 << 30)
+	x.options.IndexEvery = 1 << 30
+	x.write(300)
+	if !x.hasIndex() {
+		t.Error("the index did not return with the space")
 	}
 }
 

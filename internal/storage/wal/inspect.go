@@ -44,7 +44,7 @@ var errStopped = errors.New("wal: reader stopped")
 
 // Inspect reads all records of a log that is not open, oldest first, without changing it.
 // Of the options it uses FS and Checkpoints. The last pair contains the error, if any,
-// that Open would return: ErrCorrupt or ErrFormat.
+// that Open would return without a saved index: ErrCorrupt or ErrFormat.
 func Inspect(dir string, o Options) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		var out Record

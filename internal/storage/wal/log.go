@@ -41,7 +41,7 @@ type Options struct {
 	// damage before anything is changed, and its error ends Open.
 	OnDamage func(cause error) error
 	// IndexEvery is the number of records after which the index is saved again. By default that depends on the number
-	// of members, and a log with few of them saves none.
+	// of members, and a log with few of them saves none. If it is negative, the index is never saved.
 	IndexEvery int
 
 	// Manual, if set, replaces the goroutines by calls of Turn.
@@ -139,7 +139,7 @@ type Log struct {
 	// applied says how much of the log the index has. The writer holds the lock while it applies a round.
 	applied struct {
 		sync.Mutex
-		cut     cut
+		at      position
 		records uint64 // counted from the saved index that Open has found
 	}
 

@@ -146,6 +146,8 @@ type crashable struct {
 	term   uint64
 	clock  int64  // of logs that are driven by hand
 	synced uint64 // Log.Synced at the end of the last life
+
+	indexed int // lives that began with a saved index
 }
 
 // byHand makes the test drive the log through Turn.
@@ -161,6 +163,10 @@ func (c *crashable) drive(l *Log) {
 	c.clock += c.rand.Int64N(int64(10 * time.Millisecond))
 	for did := true; did && c.rand.IntN(10) > 0; {
 		did, _ = l.Turn()
+	}
+	for steps := c.rand.IntN(shardCount / 2); steps > 0 && l.index.saving != nil; steps-- {
+		c.clock += int64(copyPause)
+		l.Turn()
 	}
 }
 
@@ -190,6 +196,9 @@ func (c *crashable) life(t *rapid.T, batches int, powerAt int64) {
 		return
 	}
 	defer l.Close()
+	if c.options.Manual != nil && l.index.readFrom != 0 {
+		c.indexed++
+	}
 	now := c.recovered(t, l)
 	c.states, now = []naive{now}, now.clone()
 	c.acked.Store(0)
@@ -294,6 +303,8 @@ func (c *crashable) recovered(t *rapid.T, l *Log) naive {
 }
 
 func TestCrashAtEveryBoundaryKeepsWhatWasReported(t *testing.T) {
+	indexed := 0
+	defer func() { t.Logf("%d lives began with a saved index", indexed) }()
 	rapid.Check(t, func(t *rapid.T) {
 		fs := crashfs.New()
 		seed := rapid.Uint64().Draw(t, "seed")
@@ -310,6 +321,7 @@ func TestCrashAtEveryBoundaryKeepsWhatWasReported(t *testing.T) {
 		for range rapid.IntRange(1, 6).Draw(t, "lives") {
 			c.life(t, rapid.IntRange(0, 80).Draw(t, "batches"), rapid.Int64Range(0, 200).Draw(t, "powerAt"))
 		}
+		indexed += c.indexed
 		// The last Open has no faults.
 		l, err := Open("wal", c.options)
 		if err != nil {

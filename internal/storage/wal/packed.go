@@ -169,8 +169,15 @@ func appendUvarints(b []byte, values ...uint64) []byte {
 	return b
 }
 
-// unpack is the inverse of pack. segments has consecutive numbers. Only the bytes of a file can make it fail.
-func (ml *memberLog) unpack(b []byte, segments []*segment) (ok bool) {
+// unpack is the inverse of pack. segments has consecutive numbers.
+func (ml *memberLog) unpack(b []byte, segments []*segment) {
+	if !ml.tryUnpack(b, segments) {
+		panic("wal: a packed index refers to a segment that the log does not have")
+	}
+}
+
+// tryUnpack is unpack for the bytes of a file.
+func (ml *memberLog) tryUnpack(b []byte, segments []*segment) (ok bool) {
 	c := cursor{b: b, ok: true}
 	flags := byte(c.uvarint())
 	ml.state = c.state(flags)

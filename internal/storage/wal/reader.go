@@ -14,7 +14,8 @@ type Reader struct {
 	segments []*segment
 }
 
-// NewReader finds the entries that Open would find in the log with the given checkpoint. Its errors are those of Open.
+// NewReader finds the entries that Open would find in the log with the given checkpoint. Its errors are those of
+// Open without a saved index.
 func NewReader(dir string, checkpoint []byte) (*Reader, error) {
 	dir = filepath.Clean(dir)
 	cp, err := decodeCheckpoint(dir, checkpoint)

@@ -54,6 +54,9 @@ func (l *Log) recover() error {
 	if err != nil {
 		return err
 	}
+	if err := l.adoptIndex(r); err != nil {
+		return err
+	}
 	l.active = l.segments[len(l.segments)-1]
 	l.synced.Store(r.sound)
 	l.round = r.round + 1
@@ -70,7 +73,6 @@ func (l *Log) recover() error {
 	if r.torn {
 		l.logger.Info("cut a torn write at the end of the log; it was never reported durable", "segment", l.path(segmentName(l.active.number)), "offset", l.active.end)
 	}
-	l.applied.cut, l.applied.records = r.cut, r.records
 	l.members.endRecovery(slices.Clone(l.segments))
 	return l.adoptFree(numbers[:first])
 }
@@ -214,8 +216,9 @@ type recovery struct {
 	records   uint64 // without those that the saved index has
 	bytes     int64
 	window    []byte
-	record    record // the current one; a field, so that it is not allocated each time
-	cut       cut    // the last frame with records
+	record    record           // the current one; a field, so that it is not allocated each time
+	frame     [frameBytes]byte // likewise
+	at        position         // of the last frame with records
 
 	saved    *savedIndex // nil if the whole log is read
 	expected []*segment  // all that an extent may refer to, also those that are not open yet
@@ -303,8 +306,6 @@ func (r *recovery) readSegments(cp checkpoint, numbers []uint64) error {
 
 // segment applies the records of one segment.
 func (r *recovery) segment(s *scanner, seg *segment) error {
-	var last frame
-	var lastOff int64
 	for {
 		off := s.off
 		f, records, ok, err := s.next()
@@ -315,8 +316,9 @@ func (r *recovery) segment(s *scanner, seg *segment) error {
 			break
 		}
 		r.batches++
-		r.saved.notice(seg.number, off, f)
-		last, lastOff = f, off
+		f.put(r.frame[:])
+		r.at.advance(seg.number, off, f.round, r.frame[:])
+		r.saved.notice(r.at)
 		at := off + frameBytes
 		for len(records) > 0 {
 			body, size, _ := item(records)
@@ -335,9 +337,6 @@ func (r *recovery) segment(s *scanner, seg *segment) error {
 			at += int64(size)
 			records = records[size:]
 		}
-	}
-	if lastOff != 0 {
-		r.cut = cutAt(seg.number, lastOff, last)
 	}
 	r.round = max(r.round, s.round)
 	r.bytes += s.off - dataStart

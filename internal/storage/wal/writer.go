@@ -307,7 +307,7 @@ func (l *Log) complete(seg *segment, round []*Batch, end int64) {
 			continue
 		}
 		l.options.Manual.tell(b)
-		l.applied.cut = cut{segment: seg.number, off: b.at, round: l.Synced(), frame: [frameBytes]byte(b.frame())}
+		l.applied.at.advance(seg.number, b.at, l.Synced(), b.frame())
 		l.applied.records += uint64(len(b.records))
 		for i := range b.records {
 			q := &b.records[i]

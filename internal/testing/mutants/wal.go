@@ -24,18 +24,23 @@ var walMutants = []Mutant{
 	},
 	{
 		Name: "saved-index-gets-a-round-twice", Hazard: 28, File: "internal/storage/wal/index_read.go",
-		Old: "round <= x.cuts[m.Group%shardCount].round", New: "round < x.cuts[m.Group%shardCount].round",
+		Old: "round <= x.shards[m.Group%shardCount].round", New: "round < x.shards[m.Group%shardCount].round",
 		CaughtBy: "./internal/storage/wal -run ^TestOpenAppliesOnly",
 	},
 	{
-		Name: "saved-index-has-one-cut-for-all-shards", Hazard: 28, File: "internal/storage/wal/index_read.go",
-		Old: "round <= x.cuts[m.Group%shardCount].round", New: "round <= x.cuts[shardCount-1].round",
+		Name: "saved-index-has-one-position-for-all-shards", Hazard: 28, File: "internal/storage/wal/index_read.go",
+		Old: "round <= x.shards[m.Group%shardCount].round", New: "round <= x.shards[shardCount-1].round",
 		CaughtBy: "./internal/storage/wal -run ^TestOpenAppliesOnly",
 	},
 	{
 		Name: "saved-index-of-a-lost-history", Hazard: 28, File: "internal/storage/wal/index_read.go",
 		Old: "if !r.saved.reached || needsFreed {", New: "if needsFreed {",
 		CaughtBy: "./internal/storage/wal -run ^TestTheIndexOfAnotherHistory",
+	},
+	{
+		Name: "saved-index-needs-a-freed-segment", Hazard: 30, File: "internal/storage/wal/index_read.go",
+		Old: "if !r.saved.reached || needsFreed {", New: "if !r.saved.reached || needsFreed && false {",
+		CaughtBy: "./internal/storage/wal -run ^TestAnIndexThatNeeds",
 	},
 	{
 		Name: "segment-freed-while-it-is-needed", Hazard: 30, File: "internal/storage/wal/forward.go",

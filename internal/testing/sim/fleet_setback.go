@@ -213,6 +213,15 @@ func (d *disk) writeLog(files map[string][]byte) {
 	check(d.fs.SyncDir("wal"))
 }
 
+// removeIndex removes the saved index of the log, if there is one, while no process runs.
+func (d *disk) removeIndex() {
+	d.fs.SetFault(nil)
+	defer d.fs.SetFault(d.change)
+	if d.fs.Remove("wal/index") == nil {
+		check(d.fs.SyncDir("wal"))
+	}
+}
+
 func (d *disk) segments() (paths []string) {
 	names, err := d.fs.List("wal")
 	check(err)

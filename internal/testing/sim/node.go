@@ -152,6 +152,9 @@ func (n *node) openLog(checkpoints wal.Checkpoints) (*wal.Log, error) {
 	if n.w.fleet != nil {
 		mismatch = rollback.Mismatch(n.disk.store, false)
 	}
+	if n.disk.damaged { // the checks count on a start that finds the damage
+		n.disk.removeIndex()
+	}
 	log, err := wal.Open("wal", wal.Options{
 		OnMismatch: mismatch,
 		FS:         n.disk.files(), SegmentBytes: 64 << 10, Checkpoints: checkpoints, MaxQueuedBytes: n.w.plan.queued,

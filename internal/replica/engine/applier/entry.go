@@ -64,7 +64,7 @@ func (a *Applier) applyBatch(t *task) error {
 	if !wasObject && a.state.IsObject() {
 		a.becameObject()
 	}
-	if t.passing && a.hooks == nil {
+	if t.followed && a.hooks == nil && !a.state.Ledger.Locked() { // the age of a lock counts from when it is published
 		return nil
 	}
 	life, policy := a.Ledger().Life, a.Ledger().Policy

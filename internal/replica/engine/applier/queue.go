@@ -21,7 +21,7 @@ type task struct {
 	entry           consensus.Entry
 	*inflight.Batch               // nil unless this member has proposed the entry
 	leads           bool          // this member was the leader when it learned that the entry is committed
-	passing         bool          // a load replays further commands before anybody sees the state
+	followed        bool          // a load replays further commands before anybody sees the state
 	restore         func() error  // loads the newest snapshot, or a new machine
 	do              func(*Worker) // called by the apply worker
 	dropped         func()        // called instead of do if the member ends first, and after a panic of do

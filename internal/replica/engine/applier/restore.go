@@ -64,7 +64,7 @@ func (a *Applier) replay(last uint64) error {
 		tasks := make([]task, len(entries))
 		for i, e := range entries {
 			next := entries[min(i+1, len(entries)-1)]
-			tasks[i] = task{entry: e, passing: next.Index > e.Index && next.Kind == consensus.EntryCommand}
+			tasks[i] = task{entry: e, followed: next.Index > e.Index && next.Kind == consensus.EntryCommand}
 		}
 		if err := a.applyTasks(tasks); err != nil {
 			return err

@@ -246,6 +246,14 @@ func (sn *Snapshots) ShrinkLog() {
 	}
 }
 
+// ShortenCatalogLog has the catalog take a snapshot long before the usual limit, so that a start replays little unless
+// the catalog has just changed a lot. It must be called seldom.
+func (sn *Snapshots) ShortenCatalogLog() {
+	if sn.logBytes.Load() > max(longestCatalogLog/32, sn.snapshotSize.Load()/64) {
+		sn.ShrinkLog()
+	}
+}
+
 // MaySnapshot returns false while a snapshot is taken, and for some time after one has failed. now is monotonic.
 func (sn *Snapshots) MaySnapshot(now int64) bool {
 	return !sn.snapshotting.Load() && now >= sn.snapshotAgain.Load()
