@@ -277,16 +277,19 @@ func (d *decision) node(id ident.NodeID) (*catalog.Node, bool) {
 	return &d.nodes[at], true
 }
 
-// lacksQuorum reports whether gossip hears no majority of a group's voters. Then no step of a
-// move is possible, and a new target would only hide the loss.
+// lacksQuorum reports whether gossip hears no majority of a group's voters. Then no step of a move is possible, and a
+// new target would only hide the loss. It is also true while the catalog lists most of them as lost, as in placement.
 func (d *decision) lacksQuorum(g *catalog.Group) bool {
-	heard := 0
+	heard, lost := 0, 0
 	for _, m := range g.Configured() {
 		if d.hears(m.Node) {
 			heard++
 		}
+		if d.lost(m.Node) {
+			lost++
+		}
 	}
-	return len(g.Configured()) > 0 && 2*heard <= len(g.Configured())
+	return len(g.Configured()) > 0 && 2*heard <= len(g.Configured()) || 2*lost > len(g.Configured())
 }
 
 // onTheMove counts the groups whose target is not reached: those that get other members, and those

@@ -157,3 +157,25 @@ func TestHazard153_TheMembersOfAForgottenNodeLeave(t *testing.T) {
 		}
 	}
 }
+
+// Gossip hears dead nodes again before they are active. Until then, a move of their group keeps its target.
+func TestAMoveKeepsItsTargetWhileMostVotersAreListedAsDead(t *testing.T) {
+	f := newFleet(t, 12, 1, 0)
+	f.set("safety_hold_percent", "100")
+	f.put("lost", 1, 1, 2, 3)
+	g := f.group("lost00")
+	move := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: []ident.NodeID{1, 2, 6}, Preferred: 1}
+	move.Cause.Kind = placement.Balance
+	f.apply(&catalog.SetTargets{Targets: []catalog.Target{move}, Now: f.now.UnixNano()})
+	for id := range ident.NodeID(2) {
+		f.apply(&catalog.SetNodeState{ID: 1 + id, To: placement.Suspect})
+		f.apply(&catalog.SetNodeState{ID: 1 + id, To: placement.Dead})
+	}
+	f.silence(6)
+	for range 5 {
+		f.after(time.Minute)
+		if d := f.decide(); len(d.Targets) > 0 || d.Report.Held[HeldNoQuorum] != 1 {
+			t.Fatalf("the group gets %+v; held are %v", d.Targets, d.Report.Held)
+		}
+	}
+}

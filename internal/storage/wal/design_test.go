@@ -22,7 +22,8 @@ func TestDesignHasTheRightNumbers(t *testing.T) {
 		fmt.Sprintf("a segment is 1/%d of the volume, at least %d KiB", volumeSegments, segmentBytesFor(1)>>10),
 		fmt.Sprintf("on a volume below %d GiB", maxSegmentBytes*volumeSegments>>30),
 		fmt.Sprintf("at most %d MiB, is reserved for these snapshots", maxKeptFree>>20),
-		fmt.Sprintf("at least %d,000 replicas saves its index. A save is due after %d,000", leastIndexed/1000, leastUnindexed/1000),
+		fmt.Sprintf("at least %d,000 replicas saves its index", leastIndexed/1000),
+		fmt.Sprintf("A save is due after %d,000 records", leastUnindexed/1000),
 		fmt.Sprintf("one record for every %d replicas", membersPerRecord),
 		fmt.Sprintf("An extent takes %d bytes and covers up to %d KiB", unsafe.Sizeof(extent{}), mergeBytes>>10),
 	} {

@@ -39,8 +39,8 @@ func (l *Log) read(cp checkpoint, numbers []uint64) (*recovery, error) {
 	if !errors.Is(err, errUnusableIndex) && !errors.Is(err, ErrCorrupt) { // a wrong index can make entries seem missing
 		return r, err
 	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		l.logger.Info("reading the whole log, without its saved index", "dir", l.dir, "reason", err)
+	if errors.Is(err, errUnusableIndex) && !errors.Is(err, fs.ErrNotExist) { // the next read reports any damage
+		l.logger.Info("reading the whole log", "dir", l.dir, "reason", err)
 	}
 	l.forget()
 	r = l.newRecovery()
