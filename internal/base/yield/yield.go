@@ -10,42 +10,57 @@ import (
 )
 
 const (
-	// enough is the time after which the others get no second turn.
-	enough = 2 * time.Millisecond
-	// A turn is slow if it takes a whole time slice of Go's scheduler. After several of those in a row, the CPUs are
-	// busy with something that adds nothing to the batch, and the others get no turns for a while.
-	slow      = 10 * time.Millisecond
-	slowTurns = 3
-	pause     = time.Second
+	// longest is the time after which the others get no further turn.
+	longest = 10 * time.Millisecond
+	// patience is how long they may run without adding to the batch.
+	patience = 4 * time.Millisecond
+	// A turn is unused if it returns faster than unused. After several of those in a row, the CPU has no other work.
+	unused      = 30 * time.Microsecond
+	unusedTurns = 3
+	// A turn is slow if it takes a whole time slice of Go's scheduler. If several batches in a row are still small
+	// after one, the CPUs are busy with unrelated work, and the others get no turns for a while.
+	slow        = 10 * time.Millisecond
+	small       = 8
+	slowBatches = 3
+	pause       = time.Second
 )
 
 // Turns belongs to one goroutine. The zero value is ready.
 type Turns struct {
-	slow   int // turns in a row
+	slow   int // batches in a row
 	resume time.Time
 }
 
-// Give lets the goroutines and threads that are ready run first.
-func (t *Turns) Give() {
-	t.give(time.Now, func() {
+// Give lets the goroutines and threads that are ready run first, for as long as that makes the batch grow. size returns
+// the number of items in the batch.
+func (t *Turns) Give(size func() int) {
+	t.give(size, time.Now, func() {
 		toThreads()
 		runtime.Gosched()
 	})
 }
 
-func (t *Turns) give(now func() time.Time, turn func()) {
+func (t *Turns) give(size func() int, now func() time.Time, turn func()) {
 	began := now()
 	if began.Before(t.resume) {
 		return
 	}
-	turn()
-	if now().Sub(began) < enough {
+	var took time.Duration
+	at, grewAt, lastSize := began, began, size()
+	for idle := 0; idle < unusedTurns && at.Sub(began) < longest && at.Sub(grewAt) < patience; {
 		turn()
+		took = now().Sub(at)
+		at = at.Add(took)
+		if idle++; took >= unused {
+			idle = 0
+		}
+		if s := size(); s > lastSize {
+			grewAt, lastSize = at, s
+		}
 	}
-	ended := now()
-	if ended.Sub(began) < slow {
+	if took < slow || lastSize >= small {
 		t.slow = 0
-	} else if t.slow++; t.slow >= slowTurns {
-		t.resume = ended.Add(pause)
+	} else if t.slow++; t.slow >= slowBatches {
+		t.resume = at.Add(pause)
 	}
 }

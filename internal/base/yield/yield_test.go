@@ -5,25 +5,58 @@ import (
 	"time"
 )
 
-func TestTurnsPauseWhileTheyAreSlow(t *testing.T) {
-	var turns Turns
-	now := time.Unix(1, 0)
+// A machine gives turns that take a fixed time and add a fixed number of items to the batch.
+type machine struct {
+	turns Turns
+	now   time.Time
+}
+
+// give returns the number of turns that one batch gives.
+func (m *machine) give(takes time.Duration, adds int) (given int) {
+	m.turns.give(
+		func() int { return 1 + given*adds },
+		func() time.Time { return m.now },
+		func() { given, m.now = given+1, m.now.Add(takes) },
+	)
+	return given
+}
+
+func TestTurnsGoOnWhileTheBatchGrows(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		takes      time.Duration
+		adds, want int
+	}{
+		{"idle CPU", 0, 0, unusedTurns},
+		{"idle CPU and callers on other CPUs", 0, 1, unusedTurns},
+		{"busy with other work", time.Millisecond, 0, 4},
+		{"busy with callers", time.Millisecond, 1, 10},
+		{"one long turn", longest, 1, 1},
+	} {
+		m := machine{now: time.Unix(1, 0)}
+		given := m.give(c.takes, c.adds)
+		if given != c.want {
+			t.Errorf("%s: %d turns, want %d", c.name, given, c.want)
+		}
+	}
+}
+
+func TestTurnsPauseWhileTheyAreSlowAndUseless(t *testing.T) {
+	m := machine{now: time.Unix(1, 0)}
 	for i, step := range []struct {
 		wait, takes time.Duration
-		want        int
+		adds, want  int
 	}{
-		{0, 0, 2},
-		{0, enough, 1},
-		{0, slow, 1}, {0, slow, 1}, {0, 0, 2}, // a quick turn forgets the slow ones
-		{0, slow, 1}, {0, slow, 1}, {0, slow, 1},
-		{pause - 1, 0, 0},
-		{1, slow, 1}, // one more slow turn is enough for the next pause
-		{0, 0, 0},
-		{pause, 0, 2},
+		{0, slow, small, 1}, {0, slow, small, 1}, {0, slow, small, 1}, // a saturated node needs large batches most
+		{0, slow, 1, 1}, {0, slow, 1, 1}, {0, 0, 0, unusedTurns}, // a quick turn forgets the slow ones
+		{0, slow, 1, 1}, {0, slow, 1, 1}, {0, slow, 1, 1},
+		{pause - 1, 0, 0, 0},
+		{1, slow, 0, 1}, // one more slow turn is enough for the next pause
+		{0, 0, 0, 0},
+		{pause, 0, 0, unusedTurns},
 	} {
-		now = now.Add(step.wait)
-		given := 0
-		turns.give(func() time.Time { return now }, func() { given, now = given+1, now.Add(step.takes) })
+		m.now = m.now.Add(step.wait)
+		given := m.give(step.takes, step.adds)
 		if given != step.want {
 			t.Fatalf("step %d gives %d turns, want %d", i, given, step.want)
 		}

@@ -30,13 +30,22 @@ func (l *Log) write() {
 	var turns yield.Turns
 	for alone := sharedLately; l.awaitWork(); alone++ {
 		if alone < sharedLately {
-			turns.Give() // a sync costs as much CPU time as dozens of records
+			turns.Give(l.queuedRecords) // a sync costs as much CPU time as dozens of records
 		}
 		l.writeStep()
 		if len(l.taken) > 1 {
 			alone = 0
 		}
 	}
+}
+
+func (l *Log) queuedRecords() (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, b := range l.queue {
+		n += len(b.records)
+	}
+	return n
 }
 
 // awaitWork waits until the writer has something to do. It returns false when the log is
