@@ -113,6 +113,13 @@ func TestOpenAppliesOnlyTheRecordsAfterTheSavedIndex(t *testing.T) {
 				t.Fatalf("seed %d, life %d: the log had %+v, and has %+v", seed, life, before, after)
 			}
 		}
+		x.write(1)
+		x.saveIndex() // completes a save that has begun
+		x.saveIndex()
+		closeLog(t, x.Log)
+		if !x.reopen() || x.applied.records != 0 {
+			t.Fatalf("seed %d: %d records were applied although the index has all", seed, x.applied.records)
+		}
 		closeLog(t, x.Log)
 	}
 }
@@ -210,6 +217,9 @@ func TestAnErasureLeavesNoOlderIndex(t *testing.T) {
 	for batches := 140; batches < 200; batches += 7 { // some end during a save
 		x := newIndexedLog(t, 10)
 		x.write(batches)
+		if !x.hasIndex() {
+			t.Fatalf("no index was saved after %d batches", batches)
+		}
 		x.options.IndexEvery = -1
 		e, err := x.Erase()
 		for left := 1; err == nil && left > 0; left, err = e.Step() {
