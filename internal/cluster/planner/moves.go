@@ -277,19 +277,24 @@ func (d *decision) node(id ident.NodeID) (*catalog.Node, bool) {
 	return &d.nodes[at], true
 }
 
-// lacksQuorum reports whether gossip hears no majority of a group's voters. Then no step of a move is possible, and a
-// new target would only hide the loss. It is also true while the catalog lists most of them as lost, as in placement.
+// hearsNoQuorum reports whether gossip hears no majority of a group's voters. Then no step of a move is possible.
+func (d *decision) hearsNoQuorum(g *catalog.Group) bool { return lacksMajority(g, d.hears) }
+
+// lacksQuorum reports whether a new target would only hide the loss of a group's majority. That includes voters that
+// gossip hears again while the catalog still lists them as lost, as in placement.
 func (d *decision) lacksQuorum(g *catalog.Group) bool {
-	heard, lost := 0, 0
+	return d.hearsNoQuorum(g) || lacksMajority(g, func(id ident.NodeID) bool { return !d.lost(id) })
+}
+
+// lacksMajority reports whether a group has voters, and at most half of them count.
+func lacksMajority(g *catalog.Group, counts func(ident.NodeID) bool) bool {
+	n := 0
 	for _, m := range g.Configured() {
-		if d.hears(m.Node) {
-			heard++
-		}
-		if d.lost(m.Node) {
-			lost++
+		if counts(m.Node) {
+			n++
 		}
 	}
-	return len(g.Configured()) > 0 && 2*heard <= len(g.Configured()) || 2*lost > len(g.Configured())
+	return len(g.Configured()) > 0 && 2*n <= len(g.Configured())
 }
 
 // onTheMove counts the groups whose target is not reached: those that get other members, and those

@@ -58,7 +58,7 @@ func (d *decision) judge(node *catalog.Node) (to placement.State, reason string)
 func (d *decision) mayStillVote(id ident.NodeID) bool {
 	return d.hears(id) && slices.ContainsFunc(d.Catalog.Unsettled(), func(g *catalog.Group) bool {
 		_, named := catalog.MemberOn(g.Named, id)
-		return named && !d.lacksQuorum(g)
+		return named && !d.hearsNoQuorum(g)
 	})
 }
 

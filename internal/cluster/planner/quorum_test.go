@@ -160,11 +160,17 @@ func TestHazard153_TheMembersOfAForgottenNodeLeave(t *testing.T) {
 
 // Gossip hears dead nodes again before they are active. Until then, a move of their group keeps its target.
 func TestAMoveKeepsItsTargetWhileMostVotersAreListedAsDead(t *testing.T) {
+	keepsTarget(t, []ident.NodeID{1, 2}, 3)
+	keepsTarget(t, []ident.NodeID{1, 2, 3}, 4)
+}
+
+// keepsTarget moves a group's member from one node to node 6, and lists the first two of the other nodes as dead.
+func keepsTarget(t *testing.T, stay []ident.NodeID, from ident.NodeID) {
 	f := newFleet(t, 12, 1, 0)
 	f.set("safety_hold_percent", "100")
-	f.put("lost", 1, 1, 2, 3)
+	f.put("lost", 1, append(stay, from)...)
 	g := f.group("lost00")
-	move := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: []ident.NodeID{1, 2, 6}, Preferred: 1}
+	move := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: append(stay, 6), Preferred: 1}
 	move.Cause.Kind = placement.Balance
 	f.apply(&catalog.SetTargets{Targets: []catalog.Target{move}, Now: f.now.UnixNano()})
 	for id := range ident.NodeID(2) {

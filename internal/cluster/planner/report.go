@@ -31,7 +31,7 @@ var Holds = []struct {
 }{
 	{HeldPaused, "an operator paused all moves"},
 	{HeldForSafety, "too much of the fleet is gone at once"},
-	{HeldNoQuorum, "gossip does not hear most voters of the group: it can move when they are back"},
+	{HeldNoQuorum, "half or more of the voters of the group are lost: it can move when they are back"},
 	{HeldStabilizing, "nodes came or went a short while ago"},
 	{HeldMoveLimit, "as many groups move already as the limits allow"},
 	{HeldAfterMembers, "leaders change after the members have moved"},
