@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"syscall"
 )
 
 var (
 	errUnusableIndex  = errors.New("the saved index is of no use")
+	errUnreadIndex    = fmt.Errorf("%w: it cannot be read", errUnusableIndex)
 	errMalformedIndex = errors.New("it is damaged")
 	errStaleIndex     = fmt.Errorf("%w: it does not fit the segments", errUnusableIndex)
 )
@@ -44,7 +46,11 @@ func (l *Log) read(cp checkpoint, numbers []uint64) (*recovery, error) {
 	}
 	l.forget()
 	r = l.newRecovery()
-	return r, l.run(r, cp, numbers)
+	wholeErr := l.run(r, cp, numbers)
+	if errors.Is(wholeErr, ErrCorrupt) && errors.Is(err, errUnreadIndex) {
+		return r, err // with the index, the next start may not need the damaged part
+	}
+	return r, wholeErr
 }
 
 // adoptIndex keeps the saved index if recovery has used it. Any other must go before the log is written, since it may
@@ -61,7 +67,10 @@ func (l *Log) adoptIndex(r *recovery) error {
 
 func (l *Log) readAfterIndex(cp checkpoint, numbers []uint64) (*recovery, error) {
 	r := l.newRecovery()
-	if err := r.readIndex(l.path(indexName), cp, len(numbers)); err != nil {
+	err := r.readIndex(l.path(indexName), cp, len(numbers))
+	if _, ofSystem := errors.AsType[syscall.Errno](err); ofSystem && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %w", errUnreadIndex, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnusableIndex, err)
 	}
 	if err := l.run(r, cp, numbers); err != nil {

@@ -75,8 +75,11 @@ func (l *Log) dropIndexUpTo(segment uint64) error {
 	if k.readFrom == 0 || k.readFrom > segment {
 		return nil
 	}
-	k.readFrom = 0
-	return l.removeIndex()
+	err := l.removeIndex()
+	if err == nil { // otherwise the next call tries again
+		k.readFrom = 0
+	}
+	return err
 }
 
 func (l *Log) firstSegment() uint64 {

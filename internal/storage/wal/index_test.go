@@ -322,14 +322,17 @@ func TestDamageBeforeTheSavedIndexCostsOnlyItsEntry(t *testing.T) {
 	closeLog(t, x.Log)
 
 	// Neither that nor a passing read error may cost the index, without which the log does not open.
-	x.fs.SetReadFault(func(op crashfs.Op) error {
-		if op.Name == name {
-			return syscall.EIO
+	for _, failing := range []string{name, indexPath} {
+		x.fs.SetReadFault(func(op crashfs.Op) error {
+			if op.Name == failing {
+				return syscall.EIO
+			}
+			return nil
+		})
+		err := x.open()
+		if !errors.Is(err, syscall.EIO) || errors.Is(err, ErrCorrupt) {
+			t.Fatalf("while %s fails: got %v, want EIO", failing, err)
 		}
-		return nil
-	})
-	if err := x.open(); !errors.Is(err, syscall.EIO) {
-		t.Fatalf("got %v, want EIO", err)
 	}
 	x.fs.SetReadFault(nil)
 	must(t, x.open())
