@@ -12,22 +12,20 @@ import (
 const (
 	// longest is the time after which the others get no further turn.
 	longest = 10 * time.Millisecond
-	// patience is how long they may run without adding to the batch.
-	patience = 4 * time.Millisecond
+	// longestGap is how long they may run without adding to the batch.
+	longestGap = 4 * time.Millisecond
 	// A turn is unused if it returns faster than unused. After several of those in a row, the CPU has no other work.
 	unused      = 30 * time.Microsecond
 	unusedTurns = 3
-	// A turn is slow if it takes a whole time slice of Go's scheduler. If several batches in a row are still small
-	// after one, the CPUs are busy with unrelated work, and the others get no turns for a while.
-	slow        = 10 * time.Millisecond
-	small       = 8
-	slowBatches = 3
+	// A wait is wasted if it added less than one item for each longestGap. After several of those in a row, the CPUs
+	// are busy with unrelated work, and the others get no turns for a while.
+	wastedWaits = 5
 	pause       = time.Second
 )
 
 // Turns belongs to one goroutine. The zero value is ready.
 type Turns struct {
-	slow   int // batches in a row
+	wasted int // waits in a row
 	resume time.Time
 }
 
@@ -45,22 +43,27 @@ func (t *Turns) give(size func() int, now func() time.Time, turn func()) {
 	if began.Before(t.resume) {
 		return
 	}
-	var took time.Duration
-	at, grewAt, lastSize := began, began, size()
-	for idle := 0; idle < unusedTurns && at.Sub(began) < longest && at.Sub(grewAt) < patience; {
+	first := size()
+	at, grewAt, last := began, began, first
+	for idle := 0; idle < unusedTurns && at.Sub(began) < longest && at.Sub(grewAt) < longestGap; {
+		before := at
 		turn()
-		took = now().Sub(at)
-		at = at.Add(took)
-		if idle++; took >= unused {
+		at = now()
+		if at.Sub(before) < unused {
+			idle++
+		} else {
 			idle = 0
 		}
-		if s := size(); s > lastSize {
-			grewAt, lastSize = at, s
+		if s := size(); s > last {
+			grewAt, last = at, s
 		}
 	}
-	if took < slow || lastSize >= small {
-		t.slow = 0
-	} else if t.slow++; t.slow >= slowBatches {
+	if last-first >= int(at.Sub(began)/longestGap) {
+		t.wasted = 0
+		return
+	}
+	t.wasted++
+	if t.wasted >= wastedWaits {
 		t.resume = at.Add(pause)
 	}
 }

@@ -1,6 +1,7 @@
 package yield
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -14,7 +15,7 @@ type machine struct {
 // give returns the number of turns that one batch gives.
 func (m *machine) give(takes time.Duration, adds int) (given int) {
 	m.turns.give(
-		func() int { return 1 + given*adds },
+		func() int { return 100 + given*adds },
 		func() time.Time { return m.now },
 		func() { given, m.now = given+1, m.now.Add(takes) },
 	)
@@ -41,20 +42,25 @@ func TestTurnsGoOnWhileTheBatchGrows(t *testing.T) {
 	}
 }
 
-func TestTurnsPauseWhileTheyAreSlowAndUseless(t *testing.T) {
-	m := machine{now: time.Unix(1, 0)}
-	for i, step := range []struct {
+func TestTurnsPauseWhileTheyAddNextToNothing(t *testing.T) {
+	type step struct {
 		wait, takes time.Duration
 		adds, want  int
-	}{
-		{0, slow, small, 1}, {0, slow, small, 1}, {0, slow, small, 1}, // a saturated node needs large batches most
-		{0, slow, 1, 1}, {0, slow, 1, 1}, {0, 0, 0, unusedTurns}, // a quick turn forgets the slow ones
-		{0, slow, 1, 1}, {0, slow, 1, 1}, {0, slow, 1, 1},
-		{pause - 1, 0, 0, 0},
-		{1, slow, 0, 1}, // one more slow turn is enough for the next pause
-		{0, 0, 0, 0},
-		{pause, 0, 0, unusedTurns},
-	} {
+	}
+	const slice = 3 * time.Millisecond
+	m := machine{now: time.Unix(1, 0)}
+	for i, step := range slices.Concat(
+		slices.Repeat([]step{{0, longest, 3, 1}}, 2*wastedWaits), // a saturated node needs large batches most
+		slices.Repeat([]step{{0, longest, 1, 1}}, wastedWaits-1),
+		[]step{{0, 0, 0, unusedTurns}}, // a quick wait forgets the wasted ones
+		slices.Repeat([]step{{0, slice, 0, 2}}, wastedWaits),
+		[]step{
+			{pause - 1, 0, 0, 0},
+			{1, longest, 0, 1}, // one more wasted wait is enough for the next pause
+			{0, 0, 0, 0},
+			{pause, 0, 0, unusedTurns},
+		},
+	) {
 		m.now = m.now.Add(step.wait)
 		given := m.give(step.takes, step.adds)
 		if given != step.want {

@@ -63,7 +63,7 @@ var (
 	diskFree          = describe("raftfleet_disk_free_bytes", "Free space on the volume that holds the data directory.")
 	hostedMembers     = describe("raftfleet_hosted_members", "Members on this node by state: awake, asleep (idle in memory) or unloaded (only on disk).", "state")
 	memberLoads       = describe("raftfleet_member_load_duration_seconds", "Time spent loading unloaded members back into memory.")
-	memberMemory      = describe("raftfleet_member_memory_bytes", "Estimated memory used by loaded members, excluding the catalog. Above the limit, members are unloaded early.")
+	memberMemory      = describe("raftfleet_member_memory_bytes", "Estimated memory used by loaded members and by the latest changes of unloaded ones, excluding the catalog. Above the limit, members are unloaded early.")
 	memberMemoryLimit = describe("raftfleet_member_memory_limit_bytes", "The node's limit for raftfleet_member_memory_bytes.")
 	backupLast        = describe("raftfleet_backup_last_timestamp_seconds", "Start time of this node's newest scheduled backup, or 0 if there is none.")
 	backupDuration    = describe("raftfleet_backup_duration_seconds", "Duration of this node's newest scheduled backup.")

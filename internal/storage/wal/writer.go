@@ -29,7 +29,7 @@ func (l *Log) write() {
 	defer close(l.writerDone)
 	var turns yield.Turns
 	for alone := sharedLately; l.awaitWork(); alone++ {
-		if alone < sharedLately {
+		if alone < sharedLately && l.roundCanGrow() {
 			turns.Give(l.queuedRecords) // a sync costs as much CPU time as dozens of records
 		}
 		l.writeStep()
@@ -37,6 +37,13 @@ func (l *Log) write() {
 			alone = 0
 		}
 	}
+}
+
+// roundCanGrow reports whether further batches would be part of the next round.
+func (l *Log) roundCanGrow() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.work) == 0 && l.queuedBytes < maxRoundBytes && !l.closed
 }
 
 func (l *Log) queuedRecords() (n int) {

@@ -340,7 +340,7 @@ func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 // indexEvery is wal.Options.IndexEvery. No run has as many members as a log needs to save its index by default.
 func (p *Plan) indexEvery() int {
-	if p.Seed%4 == 3 || p.Seed > 1000 && p.Seed%11 < 3 { // the second case includes fleets that unload their groups
+	if p.Seed%4 == 3 || (p.Seed > 1000 && p.Seed%11 < 3) { // the second case includes fleets that unload their groups
 		return 50
 	}
 	return 0
