@@ -187,15 +187,19 @@ func (l *Log) Members() []Member { return inOrder(l.members.needing(math.MaxUint
 // inOrder returns the members sorted. Nearly every group has only one, so it seldom compares any.
 func inOrder(members []Member) []Member {
 	var places ident.GroupIndex
+	further := make(map[uint64][]Member) // by group
 	for i, m := range members {
-		if places.Get(ident.GroupID(m.Group)) != 0 {
-			return slices.SortedFunc(slices.Values(members), Member.Compare)
+		if places.Get(ident.GroupID(m.Group)) == 0 {
+			places.Set(ident.GroupID(m.Group), uint32(i+1))
+		} else {
+			further[m.Group] = append(further[m.Group], m)
 		}
-		places.Set(ident.GroupID(m.Group), uint32(i+1))
 	}
 	sorted := make([]Member, 0, len(members))
 	for _, place := range places.All() {
-		sorted = append(sorted, members[place-1])
+		m, from := members[place-1], len(sorted)
+		sorted = append(append(sorted, m), further[m.Group]...)
+		slices.SortFunc(sorted[from:], Member.Compare)
 	}
 	return sorted
 }

@@ -125,3 +125,11 @@ func TestPackedLogsAreLikeAMap(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersAreOrderedAlsoIfGroupsHaveSeveral(t *testing.T) {
+	members := []Member{{1 << 40, 1}, {7, 9}, {0, 2}, {7, 3}, {5, 1}, {0, 1}, {7, 4}}
+	got, want := inOrder(members), slices.SortedFunc(slices.Values(members), Member.Compare)
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
