@@ -57,13 +57,15 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 var (
 	unloadedEarly = describe("raftfleet_member_early_unloads_total",
 		"Members that were unloaded early, or not loaded for a query, to make room for others.")
-	buildInfo         = describe("raftfleet_build_info", "Always 1. The label is the version of raftfleet that the node runs.", "version")
-	logSyncs          = describe("raftfleet_log_sync_duration_seconds", "Time spent writing and syncing the node's log, which all its groups share.")
-	logWritten        = describe("raftfleet_log_written_bytes_total", "Bytes written to the node's log.")
-	diskFree          = describe("raftfleet_disk_free_bytes", "Free space on the volume that holds the data directory.")
-	hostedMembers     = describe("raftfleet_hosted_members", "Members on this node by state: awake, asleep (idle in memory) or unloaded (only on disk).", "state")
-	memberLoads       = describe("raftfleet_member_load_duration_seconds", "Time spent loading unloaded members back into memory.")
-	memberMemory      = describe("raftfleet_member_memory_bytes", "Estimated memory used by loaded members and by the latest changes of unloaded ones, excluding the catalog. Above the limit, members are unloaded early.")
+	buildInfo     = describe("raftfleet_build_info", "Always 1. The label is the version of raftfleet that the node runs.", "version")
+	logSyncs      = describe("raftfleet_log_sync_duration_seconds", "Time spent writing and syncing the node's log, which all its groups share.")
+	logWritten    = describe("raftfleet_log_written_bytes_total", "Bytes written to the node's log.")
+	diskFree      = describe("raftfleet_disk_free_bytes", "Free space on the volume that holds the data directory.")
+	hostedMembers = describe("raftfleet_hosted_members", "Members on this node by state: awake, asleep (idle in memory) or unloaded (only on disk).", "state")
+	memberLoads   = describe("raftfleet_member_load_duration_seconds", "Time spent loading unloaded members back into memory.")
+	memberMemory  = describe("raftfleet_member_memory_bytes",
+		"Estimated memory used by loaded members and by the latest changes of unloaded ones, "+
+			"excluding the catalog. Above the limit, members are unloaded early.")
 	memberMemoryLimit = describe("raftfleet_member_memory_limit_bytes", "The node's limit for raftfleet_member_memory_bytes.")
 	backupLast        = describe("raftfleet_backup_last_timestamp_seconds", "Start time of this node's newest scheduled backup, or 0 if there is none.")
 	backupDuration    = describe("raftfleet_backup_duration_seconds", "Duration of this node's newest scheduled backup.")
